@@ -58,22 +58,23 @@ let package = Package(
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
-                "LMDB", "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "Platform",
-                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security", "Sockets",
-                "StorageCommands", "Volume",
+                "LMDB", "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "PeerCalls",
+                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security",
+                "Sockets", "StorageCommands", "Volume", "VolumeCopy",
             ]),
         library(
             "Commands/StorageCommands",
             [
                 "AdminClient", "Backup", "Bytes", "ClusterClient", "ClusterCommands",
                 "CommandSupport", "Flags", "HTTPClient", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "Sockets",
+                "ReplicaControl", "Sockets", "VolumeCopy",
             ]),
         cold(
             "Commands/ClusterCommands",
             [
-                "AdminClient", "Cluster", "ClusterClient", "CommandSupport", "Flags", "HTTPClient",
-                "Log", "Model", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "AdminClient", "ClusterClient", "CommandSupport", "Flags", "HTTPClient", "Log",
+                "Model", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Sockets",
+                "WireMessages",
             ]),
         cold(
             "Commands/CommandSupport",
@@ -84,36 +85,44 @@ let package = Package(
             "Master",
             [
                 "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Log", "Metrics", "Model", "Pages", "Platform", "RPC", "Raft",
-                "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
+                "HTTPServer", "Log", "Metrics", "Model", "Pages", "PeerCalls", "Platform", "RPC",
+                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Volume",
             [
                 "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
                 "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
-                "Pages", "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
-                "WireMessages",
+                "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
+                "Sockets", "VolumeCopy", "WireMessages",
             ]),
         library(
             "Commands/Backup",
             [
-                "AdminClient", "Bytes", "Cluster", "ClusterClient", "Log", "Metrics", "Model",
-                "Needles", "Platform", "RPC", "ReplicaControl", "WireMessages",
+                "AdminClient", "Bytes", "ClusterClient", "Log", "Metrics", "Model", "Needles",
+                "PeerCalls", "Platform", "RPC", "ReplicaControl", "VolumeCopy", "WireMessages",
             ]),
         cold(
             "Clients/AdminClient",
             [
-                "Allocation", "Cluster", "ClusterClient", "HTTPClient", "Model", "Platform", "RPC",
-                "ReplicaControl", "Sockets", "WireMessages",
+                "Allocation", "ClusterClient", "HTTPClient", "Model", "PeerCalls", "Platform",
+                "RPC", "ReplicaControl", "Sockets", "WireMessages",
+            ]),
+        library(
+            "Clients/VolumeCopy",
+            [
+                "ClusterClient", "Erasure", "Log", "Model", "Needles", "PeerCalls", "Platform",
+                "RPC", "ReplicaControl", "WireMessages",
             ]),
         library(
             "Clients/ClusterClient",
             [
-                "Access", "Bytes", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model", "Needles",
+                "Access", "Bytes", "HTTPClient", "HTTPServer", "Log", "Model", "PeerCalls",
                 "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
-        library("Clients/MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
+        library(
+            "Clients/MasterClient",
+            ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
         library("Coordination/Cluster", ["Allocation", "Model", "ReplicaControl"]),
@@ -135,11 +144,10 @@ let package = Package(
 
         // MARK: Network
         confined(
+            "Protocol/PeerCalls", ["Model", "RPC", "ReplicaControl", "Sockets", "WireMessages"]),
+        confined(
             "Network/RPC",
-            [
-                "Access", "Bytes", "CNGHTTP2", "Log", "Model", "ReplicaControl", "Sockets",
-                "WireMessages",
-            ]),
+            ["Access", "Bytes", "CNGHTTP2", "Log", "Model", "Sockets", "WireMessages"]),
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         confined("Network/HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("Network/Access", ["Digests", "Platform", "Sockets"]),
@@ -190,7 +198,7 @@ let package = Package(
             "BackupTests",
             [
                 "AdminClient", "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles",
-                "Platform", "ReplicaControl", "TestSupport", "WireMessages",
+                "Platform", "ReplicaControl", "TestSupport", "VolumeCopy", "WireMessages",
             ]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         tests(
@@ -211,8 +219,8 @@ let package = Package(
             "FuzzTests",
             [
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
-                "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "ReplicaControl",
-                "Replication", "Shards", "TestSupport", "Volume", "WireMessages",
+                "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication", "Shards",
+                "TestSupport", "Volume", "WireMessages",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Log", "Platform", "Sockets"]),
@@ -222,9 +230,10 @@ let package = Package(
         tests(
             "MasterTests",
             [
-                "Access", "Allocation", "Bytes", "Cluster", "HTTPClient", "HTTPServer", "Log",
-                "Master", "MasterClient", "Model", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
-                "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
+                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
+                "HTTPServer", "Log", "Master", "MasterClient", "Model", "Pages", "PeerCalls",
+                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets",
+                "TestSupport", "WireMessages",
             ]),
         tests("MetricsTests", ["Metrics"]),
         tests("ModelTests", ["Model"]),
@@ -237,16 +246,16 @@ let package = Package(
             "ProcessTests",
             [
                 "Bytes", "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Log", "Model",
-                "Platform", "Program", "RPC", "ReplicaControl", "Security", "Sockets",
+                "PeerCalls", "Platform", "Program", "RPC", "ReplicaControl", "Security", "Sockets",
                 "TestSupport", "WireMessages",
             ]),
         tests(
             "RPCTests",
             [
-                "Access", "Bytes", "CNGHTTP2", "Log", "MasterClient", "Model", "RPC",
+                "Access", "Bytes", "CNGHTTP2", "Log", "MasterClient", "Model", "PeerCalls", "RPC",
                 "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
             ]),
-        tests("RaftLogTests", ["LMDB", "Raft", "RaftLog", "TestSupport"]),
+        tests("RaftLogTests", ["LMDB", "Platform", "Raft", "RaftLog", "TestSupport"]),
         tests(
             "RaftNodeTests",
             ["Bytes", "Log", "Model", "Raft", "RaftLog", "RaftNode", "Sockets", "TestSupport"]),
@@ -269,10 +278,10 @@ let package = Package(
         tests(
             "VolumeTests",
             [
-                "Access", "Bytes", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Log", "MasterClient", "Model", "Needles", "Platform", "RPC",
+                "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Log",
+                "MasterClient", "Model", "Needles", "PeerCalls", "Platform", "RPC",
                 "ReplicaControl", "Replication", "Shards", "Sockets", "TestSupport", "Volume",
-                "WireMessages",
+                "VolumeCopy", "WireMessages",
             ]),
         tests(
             "WeedTests",

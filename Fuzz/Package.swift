@@ -56,11 +56,9 @@ let package = Package(
         library("WireMessages", [], exclude: ["Protos"]),
         unreached(
             "RPC",
-            [
-                "Access", "WireMessages", "Model", "Bytes", "Log", "Sockets", "CNGHTTP2",
-                "ReplicaControl",
-            ]),
-        unreached("MasterClient", ["Log", "Model", "RPC", "ReplicaControl", "WireMessages"]),
+            ["Access", "Bytes", "CNGHTTP2", "Log", "Model", "Sockets", "WireMessages"]),
+        unreached(
+            "MasterClient", ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
         library("Raft", ["Model"]),
         unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
@@ -75,12 +73,18 @@ let package = Package(
         unreached(
             "Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
-        unreached("Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        unreached("PeerCalls", ["Model", "RPC", "ReplicaControl", "Sockets", "WireMessages"]),
+        unreached(
+            "VolumeCopy",
+            [
+                "ClusterClient", "Erasure", "Log", "Model", "Needles", "PeerCalls", "Platform",
+                "RPC", "ReplicaControl", "WireMessages",
+            ]),
         unreached(
             "ClusterClient",
             [
-                "Access", "Bytes", "Cluster", "Erasure", "HTTPClient", "HTTPServer", "Log", "Model",
-                "Needles", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Bytes", "HTTPClient", "HTTPServer", "Log", "Model", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
@@ -89,8 +93,8 @@ let package = Package(
             [
                 "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
                 "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
-                "Pages", "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
-                "WireMessages",
+                "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
+                "Sockets", "VolumeCopy", "WireMessages",
             ]),
         .executableTarget(
             name: "Fuzz",

@@ -130,3 +130,12 @@ func disk<R>(_ body: () throws(DiskError) -> R) throws(NeedleError) -> R {
         throw NeedleError(error)
     }
 }
+
+extension NeedleError: ClassifiedError {
+    package var isPermanent: Bool {
+        switch self {
+        case .inUse, .damaged, .invalid: true
+        default: false
+        }
+    }
+}

@@ -5,6 +5,7 @@ public import Log
 import Model
 public import Needles
 import Pages
+internal import PeerCalls
 import Platform
 import RPC
 import Shards

@@ -5,6 +5,7 @@ import Needles
 import Platform
 import ReplicaControl
 import Synchronization
+import VolumeCopy
 import WireMessages
 
 @testable import AdminClient

@@ -1,5 +1,6 @@
 import Allocation
 import Model
+import ReplicaControl
 
 @testable import Cluster
 

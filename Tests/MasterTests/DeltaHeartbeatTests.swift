@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import PeerCalls
 import ReplicaControl
 import TestSupport
 import Testing

@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import HTTPServer
 import Model
+import PeerCalls
 import Platform
 import ReplicaControl
 import TestSupport

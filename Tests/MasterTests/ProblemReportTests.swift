@@ -1,5 +1,6 @@
 import Model
 import Pages
+import PeerCalls
 import RPC
 import ReplicaControl
 import Testing

@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Pages
+import PeerCalls
 import RPC
 import ReplicaControl
 import Synchronization

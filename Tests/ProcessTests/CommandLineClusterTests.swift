@@ -1,5 +1,6 @@
 import Foundation
 import Model
+import PeerCalls
 import RPC
 import Sockets
 import Testing

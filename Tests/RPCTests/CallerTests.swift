@@ -1,3 +1,4 @@
+import PeerCalls
 import RPC
 import Sockets
 import Testing

@@ -1,5 +1,6 @@
 import Model
 import MasterClient
+import PeerCalls
 import RPC
 import Synchronization
 import Testing

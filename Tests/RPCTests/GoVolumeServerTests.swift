@@ -1,3 +1,4 @@
+import PeerCalls
 import Sockets
 import Model
 import RPC

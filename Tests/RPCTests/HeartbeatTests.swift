@@ -1,4 +1,5 @@
 import Log
+import PeerCalls
 import Sockets
 import Model
 import MasterClient

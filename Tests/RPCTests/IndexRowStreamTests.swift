@@ -1,6 +1,7 @@
 import Model
 import Testing
 
+@testable import PeerCalls
 @testable import RPC
 
 @Suite struct IndexRowStreamTests {

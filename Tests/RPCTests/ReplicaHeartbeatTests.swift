@@ -1,5 +1,6 @@
 import MasterClient
 import Model
+import PeerCalls
 import RPC
 import ReplicaControl
 import Synchronization

@@ -1,4 +1,5 @@
 import Model
+import PeerCalls
 import ReplicaControl
 import Testing
 import WireMessages

@@ -8,6 +8,7 @@ import Testing
 import ReplicaControl
 import WireMessages
 
+@testable import PeerCalls
 @testable import RPC
 
 @Suite(.timeLimit(.minutes(2))) struct ServerAndChannelsTests {

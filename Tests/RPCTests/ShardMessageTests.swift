@@ -1,5 +1,6 @@
 import MasterClient
 import Model
+import PeerCalls
 import ReplicaControl
 import Testing
 import WireMessages

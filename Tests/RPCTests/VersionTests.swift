@@ -1,6 +1,7 @@
 import Log
 import Model
 import MasterClient
+import PeerCalls
 import RPC
 import Sockets
 import Synchronization

@@ -1,7 +1,8 @@
 package import ClusterClient
 internal import HTTPClient
 package import Model
-package import RPC
+package import PeerCalls
+internal import RPC
 internal import Sockets
 internal import ReplicaControl
 package import WireMessages

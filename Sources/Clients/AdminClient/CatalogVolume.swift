@@ -1,4 +1,3 @@
-package import Cluster
 package import ClusterClient
 package import Model
 package import ReplicaControl

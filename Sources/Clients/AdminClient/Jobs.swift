@@ -1,4 +1,3 @@
-package import Cluster
 package import ClusterClient
 package import Model
 package import ReplicaControl
@@ -9,7 +8,7 @@ package struct ListedJob: Sendable, Decodable {
     package struct All: Sendable, Decodable { package var jobs: [ListedJob] }
 
     package var id: Int
-    package var kind: Reported<Job.Kind>
+    package var kind: Reported<JobKind>
     package var volume: VolumeID
     package var state: Reported<JobState>
     package var bytes, copied, asked: UInt64

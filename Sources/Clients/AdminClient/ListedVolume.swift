@@ -1,7 +1,6 @@
-internal import Cluster
 package import ClusterClient
 package import Model
-internal import RPC
+internal import PeerCalls
 internal import ReplicaControl
 package import WireMessages
 

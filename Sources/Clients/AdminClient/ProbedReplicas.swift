@@ -1,5 +1,6 @@
 package import ClusterClient
 package import Model
+internal import PeerCalls
 internal import RPC
 internal import ReplicaControl
 package import WireMessages

@@ -1,4 +1,3 @@
-internal import Cluster
 package import ClusterClient
 package import Model
 internal import ReplicaControl

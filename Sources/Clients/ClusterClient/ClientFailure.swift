@@ -1,4 +1,4 @@
-package import Needles
+package import Model
 
 /// Why an operation on a cluster or on local files did not succeed.
 package struct ClientFailure: Error, CustomStringConvertible {
@@ -17,17 +17,14 @@ package struct ClientFailure: Error, CustomStringConvertible {
         return failure
     }
 
-    package init(_ error: NeedleError) {
-        switch error {
-        case .inUse, .damaged, .invalid: self = .state(error.description)
-        default: self.init(error.description)
-        }
+    package init(_ error: some ClassifiedError) {
+        (description, isPermanent) = ("\(error)", error.isPermanent)
     }
 
     package init(thrown error: any Error) {
         switch error {
         case let error as ClientFailure: self = error
-        case let error as NeedleError: self.init(error)
+        case let error as any ClassifiedError: self.init(error)
         default: self.init("\(error)")
         }
     }

@@ -1,4 +1,4 @@
-internal import RPC
+internal import PeerCalls
 internal import Model
 internal import ReplicaControl
 internal import WireMessages

@@ -1,3 +1,4 @@
+internal import PeerCalls
 internal import RPC
 internal import Model
 package import ReplicaControl

@@ -1,4 +1,5 @@
-public import RPC
+public import PeerCalls
+internal import RPC
 public import Log
 public import Model
 public import ReplicaControl

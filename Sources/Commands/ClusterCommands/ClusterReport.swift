@@ -1,7 +1,7 @@
-internal import Cluster
 internal import CommandSupport
 internal import Model
 internal import Platform
+internal import ReplicaControl
 
 /// A master's health report, from `/cluster/report`.
 ///

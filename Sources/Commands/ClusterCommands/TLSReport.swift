@@ -1,7 +1,7 @@
-internal import Cluster
 internal import ClusterClient
 internal import CommandSupport
 internal import Model
+internal import ReplicaControl
 internal import Sockets
 
 /// A server's response to `/stats/tls`.

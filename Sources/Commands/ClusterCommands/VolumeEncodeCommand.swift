@@ -1,5 +1,4 @@
 internal import AdminClient
-internal import Cluster
 internal import CommandSupport
 internal import ReplicaControl
 internal import ClusterClient

@@ -3,6 +3,7 @@ internal import ClusterClient
 internal import CommandSupport
 internal import Flags
 internal import Model
+internal import PeerCalls
 internal import RPC
 internal import ReplicaControl
 internal import WireMessages

@@ -1,9 +1,9 @@
 internal import AdminClient
-internal import Cluster
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
 internal import Model
+internal import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume forget` and `weed cluster forget`.

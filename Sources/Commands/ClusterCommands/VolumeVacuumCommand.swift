@@ -1,5 +1,4 @@
 internal import AdminClient
-internal import Cluster
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags

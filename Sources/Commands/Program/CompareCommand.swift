@@ -2,10 +2,12 @@ internal import ClusterClient
 internal import CommandSupport
 internal import Flags
 internal import Model
+internal import PeerCalls
 internal import Platform
 internal import RPC
 internal import Sockets
 internal import ReplicaControl
+internal import VolumeCopy
 
 /// `weed compare`: checks whether two servers or directories have the same files.
 struct CompareCommand: Runnable {

@@ -5,6 +5,7 @@ internal import Model
 internal import Needles
 internal import Platform
 internal import ReplicaControl
+internal import VolumeCopy
 
 extension VolumeOnDisk {
     /// Writes the JSON fields that identify the volume.

@@ -4,7 +4,7 @@ import HTTPServer
 import Log
 import Model
 import Pages
-import RPC
+internal import PeerCalls
 import Sockets
 import Synchronization
 import ReplicaControl

@@ -1,6 +1,7 @@
 import Cluster
 import Model
 import Pages
+internal import ReplicaControl
 
 extension Advice {
     var scrubOverdue: HealthIssue? {

@@ -1,5 +1,5 @@
 import Model
-import RPC
+internal import PeerCalls
 import ReplicaControl
 import WireMessages
 

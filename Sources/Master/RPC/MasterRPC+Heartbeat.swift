@@ -2,6 +2,7 @@ import Access
 import Allocation
 import Log
 import Model
+internal import PeerCalls
 import RPC
 import Synchronization
 import ReplicaControl

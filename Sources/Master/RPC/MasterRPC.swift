@@ -1,6 +1,7 @@
 import Access
 import Cluster
 import Model
+internal import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

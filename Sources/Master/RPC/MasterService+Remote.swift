@@ -1,5 +1,6 @@
 public import Log
 import Model
+internal import PeerCalls
 import RPC
 public import Sockets
 

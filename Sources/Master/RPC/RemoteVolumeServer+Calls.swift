@@ -1,6 +1,7 @@
 import Cluster
 import ClusterClient
 import Model
+internal import PeerCalls
 import RPC
 import ReplicaControl
 import WireMessages

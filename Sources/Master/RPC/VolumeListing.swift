@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-import RPC
+internal import PeerCalls
 import ReplicaControl
 import WireMessages
 

@@ -5,6 +5,7 @@ import Model
 import Pages
 import Platform
 import Raft
+internal import ReplicaControl
 import Synchronization
 
 extension MasterService {

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+internal import ReplicaControl
 
 /// What listings and status need of an encoded volume, kept so that they need not visit its shards.
 struct EncodedVolume {

@@ -143,7 +143,7 @@ public struct StoredNeedle: Sendable {
     /// CRC-32C of the stored data: the ETag.
     public let checksum: UInt32
     /// The checksum in the legacy form that SeaweedFS reports.
-    public var toldChecksum: UInt32 { Record.legacyChecksum(checksum) }
+    public var toldChecksum: UInt32 { RecordChecksum.legacy(checksum) }
     /// The append time in Unix nanoseconds, or 0 before format version 3.
     public let appendedAtNanoseconds: UInt64
     /// Whether the TTL counts from the last-modified time instead of the append time.

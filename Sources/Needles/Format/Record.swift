@@ -72,16 +72,9 @@ enum Record {
         static let chunkManifest = Flags(rawValue: 0x80)
     }
 
-    /// The stored data of an empty file: an empty gzip stream.
-    ///
-    /// A record without data looks like a delete to a scan that has no index. SeaweedFS makes that
-    /// scan if it opens the volume after this server was killed.
-    static let emptyFile: [UInt8] = [
-        0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0,
-    ]
-    /// The checksum and size field of an empty file's record, whose only field is the flags.
-    static let emptyFileChecksum = unsafe CRC32C.checksum(emptyFile.span.bytes)
-    static let emptyFileSize = UInt32(4 + emptyFile.count + 1)
+    static let emptyFile = RecordChecksum.emptyFile
+    static let emptyFileChecksum = RecordChecksum.ofEmptyFile
+    static let emptyFileSize = RecordChecksum.emptyFileSize
 
     /// Returns the length of the footer: the checksum and, in version 3, the append time.
     static func footerLength(_ version: UInt8) -> Int { version == 3 ? 12 : 4 }
@@ -135,13 +128,8 @@ enum Record {
         offset % sector == sector - 8
     }
 
-    /// Returns the checksum in the form that SeaweedFS stored before release 3.09.
-    static func legacyChecksum(_ crc: UInt32) -> UInt32 {
-        (crc >> 15 | crc << 17) &+ 0xa282_ead8
-    }
-
     /// Returns whether `stored` equals `crc` in the current or the legacy form.
     static func isRight(stored: UInt32, for crc: UInt32) -> Bool {
-        stored == crc || stored == legacyChecksum(crc)
+        stored == crc || stored == RecordChecksum.legacy(crc)
     }
 }

@@ -83,12 +83,12 @@ public struct VolumeContents {
 
     /// Returns whether a record with this size field and checksum stores an empty file.
     public static func isEmptyFile(size: UInt32, checksum: UInt32) -> Bool {
-        size == 0 || size == Record.emptyFileSize && isSame(checksum, Record.emptyFileChecksum)
+        RecordChecksum.isEmptyFile(size: size, checksum: checksum)
     }
 
     /// Returns whether two checksums are equal, allowing either to be in the legacy form.
     public static func isSame(_ one: UInt32, _ other: UInt32) -> Bool {
-        Record.isRight(stored: one, for: other) || Record.isRight(stored: other, for: one)
+        RecordChecksum.isSame(one, other)
     }
 
     /// Opens the newest index that belongs to this revision of the data file.

@@ -3,7 +3,7 @@ import Bytes
 import HTTPServer
 import Needles
 import Pages
-import RPC
+internal import PeerCalls
 import Sockets
 import Synchronization
 import ReplicaControl

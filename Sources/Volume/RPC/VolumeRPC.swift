@@ -1,6 +1,7 @@
 import Access
 public import Log
 import Model
+public import PeerCalls
 import Platform
 public import MasterClient
 public import RPC

@@ -2,11 +2,13 @@ internal import ClusterClient
 import Log
 import Model
 import Needles
+internal import PeerCalls
 import Platform
 import RPC
 import Replication
 import Synchronization
 import ReplicaControl
+internal import VolumeCopy
 import WireMessages
 
 extension VolumeRPCService {

@@ -3,8 +3,10 @@ internal import ClusterClient
 import Log
 import Model
 import Needles
+internal import PeerCalls
 import RPC
 import Replication
+internal import VolumeCopy
 import WireMessages
 
 extension VolumeRPCService {

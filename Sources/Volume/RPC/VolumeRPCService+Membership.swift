@@ -1,6 +1,7 @@
 import Log
 import Model
 import Needles
+internal import PeerCalls
 import RPC
 import Replication
 import Synchronization

@@ -1,3 +1,4 @@
+internal import PeerCalls
 import RPC
 import ReplicaControl
 import Replication

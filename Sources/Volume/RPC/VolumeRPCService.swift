@@ -1,6 +1,7 @@
 import Access
 import Model
 import Needles
+internal import PeerCalls
 import Platform
 import RPC
 import Replication

@@ -1,4 +1,5 @@
 import Model
+internal import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

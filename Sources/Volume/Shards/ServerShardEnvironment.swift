@@ -1,6 +1,7 @@
 import Glibc
 import Model
 import Needles
+internal import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

@@ -1,4 +1,5 @@
 import Model
+internal import PeerCalls
 import RPC
 import ReplicaControl
 import Shards

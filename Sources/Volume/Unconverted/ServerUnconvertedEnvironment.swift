@@ -1,6 +1,7 @@
 import Erasure
 import Model
 import Needles
+internal import PeerCalls
 import RPC
 import ReplicaControl
 import Shards

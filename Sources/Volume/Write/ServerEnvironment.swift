@@ -1,6 +1,7 @@
 import HTTPClient
 import Model
 import Needles
+internal import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

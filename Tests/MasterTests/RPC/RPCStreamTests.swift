@@ -1,6 +1,7 @@
 import Access
 import Cluster
 import Model
+import PeerCalls
 import RPC
 import Synchronization
 import Testing

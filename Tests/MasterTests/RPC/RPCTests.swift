@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import PeerCalls
 import RPC
 import Sockets
 import Synchronization

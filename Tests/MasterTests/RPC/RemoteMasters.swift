@@ -1,4 +1,5 @@
 import Model
+import PeerCalls
 import RPC
 import Sockets
 import ReplicaControl

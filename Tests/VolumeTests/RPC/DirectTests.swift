@@ -1,5 +1,6 @@
 import Model
 import Needles
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

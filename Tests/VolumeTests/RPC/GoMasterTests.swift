@@ -3,6 +3,7 @@ import Log
 import Model
 import Needles
 import MasterClient
+import PeerCalls
 import RPC
 import Sockets
 import TestSupport

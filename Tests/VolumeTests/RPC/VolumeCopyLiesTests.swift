@@ -1,5 +1,6 @@
 import Log
 import Model
+import PeerCalls
 import RPC
 import Sockets
 import Synchronization

@@ -3,11 +3,13 @@ import Foundation
 import Log
 import Model
 import Needles
+import PeerCalls
 import RPC
 import Sockets
 import Synchronization
 import Testing
 import ReplicaControl
+import VolumeCopy
 import WireMessages
 
 @testable import Volume

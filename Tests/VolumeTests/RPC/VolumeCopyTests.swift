@@ -1,6 +1,7 @@
 import Foundation
 import Model
 import Needles
+import PeerCalls
 import RPC
 import Testing
 import ReplicaControl

@@ -2,6 +2,7 @@ import Foundation
 import Log
 import Model
 import Needles
+import PeerCalls
 import RPC
 import Sockets
 import Synchronization

@@ -1,6 +1,7 @@
 import Log
 import Model
 import Needles
+import PeerCalls
 import RPC
 import ReplicaControl
 import Sockets

@@ -45,7 +45,7 @@ package final class ComparisonProgress: Sendable {
     }
 
     /// Shows a notice that does not count as a difference.
-    func notice(_ text: String) { console.notice(text) }
+    package func notice(_ text: String) { console.notice(text) }
 
     /// Erases the progress bar.
     package func end() { bar.finish() }

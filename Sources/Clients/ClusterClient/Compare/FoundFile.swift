@@ -1,5 +1,5 @@
 package import Model
-internal import Needles
+internal import Platform
 
 /// The state of a file on one side of a comparison.
 package enum FoundFile: Sendable, Equatable {
@@ -26,11 +26,11 @@ package enum FoundFile: Sendable, Equatable {
         case (.missing, .missing): true
         case (.there(let cookie, let checksum, let size), .there(let others, let sum, let length)):
             switch (
-                VolumeContents.isEmptyFile(size: size, checksum: checksum),
-                VolumeContents.isEmptyFile(size: length, checksum: sum)
+                RecordChecksum.isEmptyFile(size: size, checksum: checksum),
+                RecordChecksum.isEmptyFile(size: length, checksum: sum)
             ) {
             case (true, true): true
-            case (false, false): cookie == others && VolumeContents.isSame(checksum, sum)
+            case (false, false): cookie == others && RecordChecksum.isSame(checksum, sum)
             default: false
             }
         default: false

@@ -1,8 +1,6 @@
-internal import Erasure
 package import Model
-internal import Needles
-internal import Platform
-package import RPC
+package import PeerCalls
+internal import RPC
 package import ReplicaControl
 package import WireMessages
 
@@ -59,48 +57,6 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
                 VolumeName(collection: $0.collection, id: $0.volumeID), reason: $0.reason)
             (volume.isInShards, volume.place) = ($0.isInShards, server.http)
             return volume
-        }
-    }
-
-    /// Finds the volumes whose data is in none of the directories' data files.
-    package static func all(in directories: [String]) throws(ClientFailure) -> [OmittedVolume] {
-        var (found, dataFiles) = ([OmittedVolume](), [VolumeName: String]())
-        do {
-            for directory in directories {
-                for name in try VolumeContents.volumes(in: directory) {
-                    dataFiles[name] = "\(directory)/\(name).dat"
-                }
-            }
-            for directory in directories {
-                for file in try PosixDisk().list(directory) {
-                    guard var volume = classify(file, in: directory, dataFiles) else { continue }
-                    volume.place = directory
-                    found.append(volume)
-                }
-            }
-        } catch {
-            throw ClientFailure(thrown: error)
-        }
-        return distinct(found)
-    }
-
-    private static func classify(
-        _ file: String, in directory: String, _ dataFiles: [VolumeName: String]
-    ) -> OmittedVolume? {
-        if let shard = ShardName(fileName: file) {
-            let name = VolumeName(collection: shard.collection, id: shard.id.volume)
-            return dataFiles[name] == nil ? OmittedVolume(encoded: name) : nil
-        }
-        guard let parsed = UnconvertedFileName(file) else { return nil }
-        let name = parsed.volume
-        if parsed.kind.shard != nil {
-            // SeaweedFS can leave a data file with only its 8-byte superblock beside the shards.
-            let length = try? dataFiles[name].map { try PosixDisk().open($0, .read).length() }
-            return length ?? 0 <= 8 ? OmittedVolume(unconverted: name) : nil
-        }
-        guard parsed.kind == .settings, dataFiles[name] == nil else { return nil }
-        return UnservedVolume.tiered(name, in: directory).map {
-            OmittedVolume(name, reason: $0.reason)
         }
     }
 }

@@ -1,5 +1,6 @@
 package import Model
-package import RPC
+package import PeerCalls
+internal import RPC
 
 /// Checks file by file whether a replica can be deleted without losing a write or a delete.
 ///

@@ -1,5 +1,6 @@
 package import Model
-package import RPC
+package import PeerCalls
+internal import RPC
 internal import ReplicaControl
 internal import WireMessages
 

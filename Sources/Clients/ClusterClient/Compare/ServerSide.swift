@@ -1,5 +1,6 @@
 package import Model
-package import RPC
+package import PeerCalls
+internal import RPC
 
 /// A running weed or SeaweedFS volume server as one side of a comparison.
 package struct ServerSide: ComparedSide {

@@ -1,9 +1,10 @@
-package import ClusterClient
+internal import ClusterClient
 package import Log
 package import Model
 package import Needles
 internal import Platform
 package import ReplicaControl
+package import VolumeCopy
 
 /// The cluster operations that a backup needs.
 package protocol BackupSource: Sendable {

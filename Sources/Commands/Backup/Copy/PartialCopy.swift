@@ -3,6 +3,7 @@ internal import Model
 internal import Needles
 internal import Platform
 internal import Synchronization
+internal import VolumeCopy
 
 /// The target of a transfer into a backup, which saves its progress so that a later run can resume.
 final class PartialCopy: TransferTarget {

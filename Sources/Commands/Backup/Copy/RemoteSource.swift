@@ -1,9 +1,10 @@
 package import AdminClient
-internal import Cluster
 package import ClusterClient
 package import Model
+internal import PeerCalls
 internal import RPC
 package import ReplicaControl
+package import VolumeCopy
 internal import WireMessages
 
 /// A running weed or SeaweedFS cluster, as the source of a backup.

@@ -2,6 +2,7 @@ internal import ClusterClient
 internal import FoundationEssentials
 internal import Model
 internal import Needles
+internal import VolumeCopy
 internal import WireMessages
 
 /// An in-sync replica from which a volume can be backed up.

@@ -4,6 +4,7 @@ internal import Log
 internal import Model
 internal import Needles
 internal import Platform
+internal import VolumeCopy
 internal import WireMessages
 
 /// One attempt to copy a volume's data into the backup directory, incrementally if possible.

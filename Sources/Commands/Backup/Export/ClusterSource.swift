@@ -2,9 +2,11 @@ internal import AdminClient
 package import ClusterClient
 package import Model
 package import Needles
+internal import PeerCalls
 internal import Platform
 internal import RPC
 internal import ReplicaControl
+internal import VolumeCopy
 internal import WireMessages
 
 /// Exports from a running cluster by downloading each volume to anonymous temporary files.

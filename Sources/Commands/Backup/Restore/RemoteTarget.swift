@@ -1,8 +1,10 @@
 package import AdminClient
 package import ClusterClient
 package import Model
+internal import PeerCalls
 internal import RPC
 internal import ReplicaControl
+internal import VolumeCopy
 internal import WireMessages
 
 /// Restores volumes and files into a running cluster.

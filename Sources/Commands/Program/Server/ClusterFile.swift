@@ -5,9 +5,9 @@ internal import FoundationEssentials
 internal import Glibc
 internal import Log
 internal import Model
+internal import PeerCalls
 internal import Platform
 internal import MasterClient
-internal import RPC
 
 /// Persists the cluster's id and known masters in each data directory of a volume server.
 struct ClusterFile: Sendable {

@@ -1,5 +1,5 @@
 internal import MasterClient
-internal import RPC
+internal import PeerCalls
 internal import ReplicaControl
 
 extension MasterLink: TimeSource {

@@ -1,6 +1,6 @@
 internal import Model
 internal import MasterClient
-internal import RPC
+internal import PeerCalls
 internal import Synchronization
 internal import ReplicaControl
 

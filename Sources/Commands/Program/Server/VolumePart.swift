@@ -7,6 +7,7 @@ internal import Metrics
 internal import Model
 internal import Needles
 internal import MasterClient
+internal import PeerCalls
 internal import RPC
 internal import Volume
 

@@ -1,5 +1,6 @@
 package import Allocation
 package import Model
+package import ReplicaControl
 
 /// The cluster's health report: the differences between the catalog and the servers' heartbeats.
 ///

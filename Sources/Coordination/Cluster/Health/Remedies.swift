@@ -1,6 +1,6 @@
 internal import Allocation
 package import Model
-internal import ReplicaControl
+package import ReplicaControl
 
 /// Suggests the commands that resolve a volume's health issues, in the order to run them.
 ///

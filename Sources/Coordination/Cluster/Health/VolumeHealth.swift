@@ -1,6 +1,6 @@
 internal import Allocation
 package import Model
-internal import ReplicaControl
+package import ReplicaControl
 
 /// The health issues of one volume: how its reported replicas differ from the catalog.
 package struct VolumeHealth: Sendable {

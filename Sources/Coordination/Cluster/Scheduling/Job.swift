@@ -153,21 +153,7 @@ package enum Step: Sendable, Hashable {
 
 /// A sequence of steps on one volume, and its progress.
 package struct Job: Sendable {
-    /// The purpose of a job.
-    package enum Kind: String, Sendable, CaseIterable {
-        case record, reconfigure, notify
-        case create, repair, rejoin, join, move, drain, balance, placement, migrate, replication
-        case prepare, heal, audit, compare, merge, accept, forget
-        case cleanup, remove, delete, expire, vacuum
-        case encode, decode, convert, rebuild, rebase, retire, verify
-
-        /// Whether this is a control job, which keeps the volume available.
-        ///
-        /// A control job may run alongside the volume's other job, and is omitted from listings.
-        package var isControl: Bool { self == .record || self == .reconfigure || self == .notify }
-        /// Whether the job moves a replica or a shard between servers or disks.
-        package var isMove: Bool { [.move, .drain, .balance, .placement, .migrate].contains(self) }
-    }
+    package typealias Kind = JobKind
 
     package internal(set) var id = 0
     package let volume: VolumeID

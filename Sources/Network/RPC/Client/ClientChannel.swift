@@ -1,8 +1,8 @@
-internal import Model
-internal import Sockets
+package import Model
+package import Sockets
 
 /// Connects and reconnects to one gRPC server on demand, confined to one event loop.
-final class ClientChannel {
+package final class ClientChannel {
     private let address: PeerAddress
     private let loop: Loop
     private let silence: KeepaliveSettings
@@ -16,7 +16,8 @@ final class ClientChannel {
     private var isDialing = false
     private var isClosed = false
 
-    init(to address: PeerAddress, loop: Loop, silence: KeepaliveSettings, tls: TLSEndpoint) {
+    package init(to address: PeerAddress, loop: Loop, silence: KeepaliveSettings, tls: TLSEndpoint)
+    {
         self.tls = tls
         self.address = address
         self.loop = loop
@@ -76,7 +77,7 @@ final class ClientChannel {
     }
 
     /// Fails current and future calls.
-    func close() {
+    package func close() {
         isClosed = true
         let calls = waiting
         waiting = []

@@ -12,6 +12,25 @@ public struct RPCClient: Sendable {
     /// The maximum number of attempts at a unary call that fails with `REFUSED_STREAM`.
     private static let attempts = 8
 
+    package init(channel: OnLoop<ClientChannel>, timeout: Duration?, identity: String? = nil) {
+        (self.channel, self.timeout, self.identity) = (channel, timeout, identity)
+    }
+
+    /// Makes a unary call without creating a task; `completion` is called once, and must not block.
+    package func send<Request, Response>(
+        _ method: UnaryMethod<Request, Response>, _ request: Request,
+        completion: @escaping @Sendable (Result<Response, any Error>) -> Void
+    ) {
+        let bytes = request.framed
+        channel.run {
+            let call = ClientCall(
+                path: method.path, timeout: timeout, isForwarded: false, request: bytes,
+                loop: channel.loop, identity: identity)
+            call.completion = { result in completion(Result { try Response(call: result.get()) }) }
+            $0.start(call)
+        }
+    }
+
     /// Sends a request and returns the response.
     ///
     /// A master sets `isForwarded` when it forwards a call, so that the next master does not do so

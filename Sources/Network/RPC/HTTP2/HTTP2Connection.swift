@@ -126,7 +126,9 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
 }
 
 /// The keepalive settings of a connection.
-struct KeepaliveSettings: Sendable {
+package struct KeepaliveSettings: Sendable {
+    package static let standard = KeepaliveSettings()
+
     /// The interval between ticks.
     var interval = RPCSettings.keepaliveTimeout
     /// The number of ticks without input after which the peer is pinged.

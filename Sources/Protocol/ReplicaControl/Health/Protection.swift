@@ -1,6 +1,4 @@
-internal import Allocation
-internal import Model
-package import ReplicaControl
+package import Model
 
 /// A group of servers that fail together, from the smallest to the largest.
 package enum FailureUnit: String, Sendable, CaseIterable {
@@ -13,15 +11,15 @@ package enum FailureUnit: String, Sendable, CaseIterable {
 /// Health, repair, balancing, drains and listings all take their numbers from this type.
 package struct Protection: Sendable, Hashable, CustomStringConvertible {
     /// A number of losses for each ``FailureUnit``.
-    struct Losses: Sendable, Hashable, Decodable {
-        let servers, hosts, racks, dataCenters: Int
+    package struct Losses: Sendable, Hashable, Decodable {
+        package let servers, hosts, racks, dataCenters: Int
 
         init(_ count: (FailureUnit) -> Int) {
             (servers, hosts) = (count(.server), count(.host))
             (racks, dataCenters) = (count(.rack), count(.dataCenter))
         }
 
-        subscript(unit: FailureUnit) -> Int {
+        package subscript(unit: FailureUnit) -> Int {
             switch unit {
             case .server: servers
             case .host: hosts
@@ -39,28 +37,17 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// The losses after which every file can be read.
-    let reads: Losses
+    package let reads: Losses
     /// The losses after which files can also be overwritten and deleted.
-    let changes: Losses
+    package let changes: Losses
 
     package var servers: Int { reads.servers }
     package var hosts: Int { reads.hosts }
     package var racks: Int { reads.racks }
     package var dataCenters: Int { reads.dataCenters }
 
-    /// Computes the protection of pieces on these servers, any `needed` of which have all data.
-    ///
-    /// `quorum` is the number that a change needs, if that is another.
-    init(of holders: [ConnectedServer], needed: Int, quorum: Int? = nil) {
-        self.init(needed: needed, quorum: quorum) { unit in
-            var sizes: [UInt64: Int] = [:]
-            for holder in holders { sizes[holder.groups[unit], default: 0] += 1 }
-            return Array(sizes.values)
-        }
-    }
-
     /// Predicts the protection of replicas that are spread evenly over a number of hosts.
-    init(of setting: ReplicaPlacement, hosts: Int) {
+    package init(of setting: ReplicaPlacement, hosts: Int) {
         let copies = setting.copies
         self.init(needed: 1, quorum: setting.writeQuorum) { unit in
             let largest: Int
@@ -75,7 +62,7 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Computes the protection from the number of pieces in each group of a unit.
-    private init(needed: Int, quorum: Int?, _ sizes: (FailureUnit) -> [Int]) {
+    package init(needed: Int, quorum: Int?, _ sizes: (FailureUnit) -> [Int]) {
         func losses(keeping count: Int) -> Losses {
             Losses { unit in
                 let sizes = sizes(unit)
@@ -106,7 +93,7 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Returns the losses that shards survive if they are spread evenly over `count` groups.
-    static func limit(of ratio: ShardRatio, over count: Int) -> Int {
+    package static func limit(of ratio: ShardRatio, over count: Int) -> Int {
         losses(among: shares(of: ratio.total, over: count), spare: ratio.parity)
     }
 
@@ -167,44 +154,5 @@ extension Protection: Decodable {
         let changes = try decoder.container(keyedBy: Key.self).decodeIfPresent(
             Losses.self, forKey: .withChanges)
         (self.reads, self.changes) = (reads, changes ?? reads)
-    }
-}
-
-/// Identifies the groups of servers that fail together with a server.
-struct FailureGroups: Sendable {
-    let server, host, rack, dataCenter: UInt64
-
-    init(_ key: ServerKey, host name: String, _ location: Location) {
-        (server, host) = (UInt64(truncatingIfNeeded: key), name.stableHash)
-        rack = "\(location.dataCenter)\0\(location.rack)".stableHash
-        dataCenter = location.dataCenter.stableHash
-    }
-
-    subscript(unit: FailureUnit) -> UInt64 {
-        switch unit {
-        case .server: server
-        case .host: host
-        case .rack: rack
-        case .dataCenter: dataCenter
-        }
-    }
-}
-
-extension ReplicaSet {
-    /// What the volume survives now: it needs one member, and enough shards of every base.
-    package var protection: Protection {
-        let writers = row.mode == .compatibility ? wanted : quorum
-        return bases.reduce(Protection(of: responsive.map(\.server), needed: 1, quorum: writers)) {
-            Protection(weakerOf: $0, $1.protection)
-        }
-    }
-
-    /// Whether the complete shards depend on one host, which full replicas in their place would not.
-    package var hasGivenUpHost: Bool {
-        guard row.encodings.plainReplication?.copies ?? 1 > 1, let base, base.isComplete,
-            Set((members.map(\.server) + base.intact.map(\.server)).map(\.groups.host)).count > 1
-        else { return false }
-        let protection = base.protection
-        return protection.servers > 0 && protection.hosts == 0
     }
 }

@@ -106,7 +106,11 @@ package struct VolumeIssue: Sendable, Hashable {
     /// The directory of the affected replica, or `nil` if the issue concerns the whole volume.
     package var directory: DirectoryID?
     /// The number of damaged files, unique files, hints or shards, depending on the kind.
-    package var count: UInt64 = 0
+    package var count: UInt64
+
+    package init(kind: Kind, directory: DirectoryID? = nil, count: UInt64 = 0) {
+        (self.kind, self.directory, self.count) = (kind, directory, count)
+    }
 }
 
 /// Why a volume is in compatibility mode.

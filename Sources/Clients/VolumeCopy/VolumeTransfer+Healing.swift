@@ -1,6 +1,8 @@
+internal import ClusterClient
 package import Log
 package import Model
 internal import Needles
+internal import PeerCalls
 internal import RPC
 internal import Synchronization
 internal import ReplicaControl

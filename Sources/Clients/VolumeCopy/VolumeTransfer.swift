@@ -1,6 +1,8 @@
+internal import ClusterClient
 package import Model
 package import Needles
-package import RPC
+package import PeerCalls
+internal import RPC
 internal import ReplicaControl
 package import WireMessages
 

@@ -1,4 +1,5 @@
 public import Model
+public import RPC
 public import ReplicaControl
 
 extension PeerError: RPCErrorConvertible {

@@ -1,4 +1,5 @@
 public import Model
+public import RPC
 public import Sockets
 internal import Synchronization
 public import ReplicaControl
@@ -50,7 +51,7 @@ public final class PeerChannels: Sendable {
         tls: TLSEndpoint = .grpcClient
     ) {
         self.init(
-            loops: loops, connectionLimit: connectionLimit, silence: KeepaliveSettings(), tls: tls)
+            loops: loops, connectionLimit: connectionLimit, silence: .standard, tls: tls)
     }
 
     init(
@@ -82,17 +83,10 @@ public final class PeerChannels: Sendable {
         } catch {
             return completion(.failure(error))
         }
-        let bytes = request.framed
-        channel.run { [self, loop = channel.loop] in
-            let call = ClientCall(
-                path: method.path, timeout: timeout, isForwarded: false, request: bytes, loop: loop,
-                identity: address.identity)
-            call.completion = { [self] result in
-                state.withLock { $0.shared[Key(address)]?.users -= 1 }
-                let response = Result { try Response(call: result.get()) }
-                completion(response.mapError { PeerError($0, from: address) })
-            }
-            $0.start(call)
+        let client = RPCClient(channel: channel, timeout: timeout, identity: address.identity)
+        client.send(method, request) { [self] response in
+            state.withLock { $0.shared[Key(address)]?.users -= 1 }
+            completion(response.mapError { PeerError($0, from: address) })
         }
     }
 

@@ -1,4 +1,5 @@
 internal import Model
+internal import RPC
 package import ReplicaControl
 internal import Synchronization
 internal import WireMessages

@@ -1,4 +1,5 @@
 package import Model
+internal import RPC
 package import ReplicaControl
 internal import WireMessages
 
