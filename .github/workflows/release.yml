@@ -43,7 +43,7 @@ jobs:
         with:
           name: package
           path: .build/package
-      - run: tools/publish "$GITHUB_REF_NAME"
+      - run: tools/dev/publish "$GITHUB_REF_NAME"
         env:
           GH_TOKEN: ${{ github.token }}
           REGISTRY: ghcr.io

@@ -5,7 +5,7 @@ import Testing
 
 /// The catalog, the scheduler and replication over real volumes, under faults.
 ///
-/// `tools/simulate --cluster` chooses other seeds, or runs for a time.
+/// `tools/dev/simulate --cluster` chooses other seeds, or runs for a time.
 @Suite(.serialized) struct ClusterSimulationTests {
     struct Outcome: Sendable {
         var failures: [(seed: UInt64, violation: Violation)] = []

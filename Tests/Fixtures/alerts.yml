@@ -1,4 +1,4 @@
-# For `promtool test rules`. tools/metrics-check fails if an alert has no test here.
+# For `promtool test rules`. Tests/System/metrics-check fails if an alert has no test here.
 rule_files: [../../deploy/alerts.yml]
 tests:
   - name: all masters are down

@@ -16,6 +16,6 @@ import Testing
             }
             return inputs.count
         }
-        #expect(count > 0, "the target has no corpus: run `tools/fuzz --save 10 \(name)`")
+        #expect(count > 0, "the target has no corpus: run `tools/dev/fuzz --save 10 \(name)`")
     }
 }

@@ -2,7 +2,7 @@
 """What a host outside the white list can do, and tokens in a running cluster: access.py [SCENARIO...]
 
 Runs in two network namespaces of its own: the servers' and a stranger's. WEED_BINARY names the binary.
-The scenarios with SeaweedFS use GO_WEED, or what tools/go-original installs.
+The scenarios with SeaweedFS use GO_WEED, or what tools/dev/go-original installs.
 """
 
 import base64

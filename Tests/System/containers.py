@@ -83,7 +83,7 @@ def check_api(scratch):
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True, text=True)
         assert done.returncode != 0 and reason in done.stderr, f"{wrong}: {done.stderr}"
     manifest = deploy.EXAMPLES / "kubernetes.yaml"
-    assert run(ROOT / "tools/generate-manifest") == manifest.read_text(), "run tools/generate-manifest"
+    assert run(ROOT / "tools/dev/generate-manifest") == manifest.read_text(), "run tools/dev/generate-manifest"
 
     os.chdir(scratch)
     os.environ |= {"KUBECONFIG": f"{scratch}/kubeconfig", "HOME": str(scratch)}

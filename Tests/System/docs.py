@@ -122,7 +122,7 @@ class GeneratedPages(unittest.TestCase):
         self.assertEqual(result.returncode, 0, "\n" + result.stdout + result.stderr)
 
     def test_reference_is_current(self):
-        self.check("generate-docs")
+        self.check("dev/generate-docs")
 
     def test_benchmarks_are_current(self):
         self.check("bench-compare")

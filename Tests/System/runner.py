@@ -180,7 +180,7 @@ class Plan(unittest.TestCase):
 
     def test_every_check_is_in_a_suite(self):
         commands = " ".join(step.command for steps in self.suites.values() for step in steps)
-        scripts = {str(path.relative_to(ROOT)) for folder in ["tools", "Tests/System"] for path in (ROOT / folder).iterdir()
+        scripts = {str(path.relative_to(ROOT)) for folder in ["tools", "tools/dev", "Tests/System"] for path in (ROOT / folder).iterdir()
                    if path.is_file() and os.access(path, os.X_OK) and path.name not in NO_CHECKS}
         # `tools/build` is left out when WEED_BINARY names a binary.
         self.assertEqual(scripts - {"tools/build"} - set(re.findall(r"[\w./-]+", commands)), set())

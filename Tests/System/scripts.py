@@ -114,7 +114,7 @@ class DebugBuilds(Checkout):
         self.call("package", "--weed=release", "--binary-only")
 
     def test_every_benchmark_asks(self):
-        for path in [*ROOT.glob("tools/*bench*"), ROOT / "tools/count-instructions"]:
+        for path in [*ROOT.glob("tools/*bench*"), ROOT / "tools/dev/count-instructions"]:
             self.assertTrue(path.is_dir() or "require_optimized(" in path.read_text(), path)
 
 
@@ -161,7 +161,7 @@ class Publish(Checkout):
         self.environment |= {"REGISTRY": "registry.example", "GITHUB_REPOSITORY": "Owner/Weed", "GITHUB_ACTOR": "a", "GH_TOKEN": "secret"}
 
     def test_it_publishes_all_four_and_the_release_last(self):
-        self.call("publish", "v1.2.3")
+        self.call("dev/publish", "v1.2.3")
         calls = (self.root / "calls").read_text()
         self.assertRegex(calls, r"(?s)\n  repository: registry.example/owner/weed\n.*\nbuildah push registry.example/owner/weed:1.2.3\n"
                                 r"helm push \S+/weed-1.2.3.tgz oci://registry.example/owner/charts\n"
@@ -170,11 +170,11 @@ class Publish(Checkout):
         self.assertEqual((self.root / "notes").read_text(), "### Added\nthis\n")
 
     def test_it_publishes_nothing_if_a_version_differs(self):
-        self.assertIn("usage", self.call("publish", "main", code=2))
-        self.assertIn("run tools/package", self.call("publish", "v1.2.4", code=1))
+        self.assertIn("usage", self.call("dev/publish", "main", code=2))
+        self.assertIn("run tools/package", self.call("dev/publish", "v1.2.4", code=1))
         for path in ["CHANGELOG.md", "deploy/helm/weed/Chart.yaml"]:
             (self.root / path).write_text((self.root / path).read_text().replace("1.2.3", "1.2.30"))
-            self.assertIn(path, self.call("publish", "v1.2.3", code=1))
+            self.assertIn(path, self.call("dev/publish", "v1.2.3", code=1))
         self.assertFalse((self.root / "calls").exists())
 
 

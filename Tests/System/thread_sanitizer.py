@@ -30,9 +30,9 @@ LINK = [word for output in ANNOTATIONS.values() for word in ("-Xlinker", output)
 SINGLE_THREADED = "/(randomBytesNeverCrash|randomReportsKeep|randomTopologiesHold|holdersAreKnownWhere|theDigestsAgreeExactly)"
 CLUSTERS = {
     "failover": "Tests/System/failover.py",
-    "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
-    "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
-    "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
+    "kill-loop": "Tests/System/kill-loop --rounds 3 --threads 4",
+    "cluster-check": "Tests/System/cluster-check --only placement,loss,wipe --limit 300",
+    "move-check": "Tests/System/move-check --only move,crash --moves 4 --crashes 3",
     "erasure": "Tests/System/erasure.py --only three_servers,unconverted --megabytes 2 --repair-now",
 }
 # Four threads count under a contended Mutex, or without it if there is an argument. Then a thread counts and resumes

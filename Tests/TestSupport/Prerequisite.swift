@@ -20,7 +20,7 @@ public enum Prerequisite: Sendable {
 
     var name: String {
         switch self {
-        case .seaweedFS: "SeaweedFS, which tools/go-original installs"
+        case .seaweedFS: "SeaweedFS, which tools/dev/go-original installs"
         case .mounts: "the right to mount a file system"
         case .loopDevices: "mkfs.ext4 and the right to mount an image"
         case .xfsAndBtrfs: "mkfs.xfs, mkfs.btrfs and the right to mount their images"

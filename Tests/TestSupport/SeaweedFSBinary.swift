@@ -1,7 +1,7 @@
-/// SeaweedFS as a test peer; `tools/go-original` installs it unless `GO_WEED` names a binary.
+/// SeaweedFS as a test peer; `tools/dev/go-original` installs it unless `GO_WEED` names a binary.
 public enum SeaweedFSBinary {
     private static let installation = Result {
-        let output = try Script.run(Repository.root + "/tools/go-original", [], seconds: 400)
+        let output = try Script.run(Repository.root + "/tools/dev/go-original", [], seconds: 400)
         return String(output.split(separator: "\n").last ?? "")
     }
 

@@ -6,7 +6,7 @@ import Testing
 
 /// Years of uploads against the leader's own assigns, growth, placement and scheduler.
 ///
-/// `tools/simulate --years` chooses other seeds.
+/// `tools/dev/simulate --years` chooses other seeds.
 @Suite(.serialized) struct YearsSimulationTests {
     private struct Outcome: Sendable {
         var failures: [UInt64: Violation] = [:]

@@ -1,4 +1,4 @@
-"""Our commands for an operator on clusters of either kind, as part of tools/interop."""
+"""Our commands for an operator on clusters of either kind, as part of Tests/System/interop."""
 
 import json
 import subprocess

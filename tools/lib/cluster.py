@@ -18,11 +18,11 @@ def find_original(given):
     if given:
         return os.path.abspath(given), ""
     run = subprocess.run(
-        [os.path.join(ROOT, "tools", "go-original")], capture_output=True, text=True, timeout=400
+        [os.path.join(ROOT, "tools", "dev", "go-original")], capture_output=True, text=True, timeout=400
     )
     if run.returncode == 0:
         return run.stdout.strip().splitlines()[-1], ""
-    return None, (run.stderr.strip().splitlines() or ["tools/go-original fails"])[-1]
+    return None, (run.stderr.strip().splitlines() or ["tools/dev/go-original fails"])[-1]
 
 
 def free_port():

@@ -1,4 +1,4 @@
-"""What an operator does with the original's shell and `weed backup`, as part of tools/interop."""
+"""What an operator does with the original's shell and `weed backup`, as part of Tests/System/interop."""
 
 import hashlib
 import json

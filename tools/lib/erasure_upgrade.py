@@ -1,4 +1,4 @@
-"""The round of `tools/upgrade-check` in which the first encode ends the way back to release 0.2."""
+"""The round of `Tests/System/upgrade-check` in which the first encode ends the way back to release 0.2."""
 
 import os
 import subprocess

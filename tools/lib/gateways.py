@@ -1,4 +1,4 @@
-"""The Go original's filer and S3 gateway on a cluster of ours, as part of tools/interop."""
+"""The Go original's filer and S3 gateway on a cluster of ours, as part of Tests/System/interop."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""Volumes that the original's shell copies and moves between servers, as part of tools/interop."""
+"""Volumes that the original's shell copies and moves between servers, as part of Tests/System/interop."""
 
 from cells import check
 from harness import LOOPBACK, Client, assign, upload

@@ -1,4 +1,4 @@
-"""Clients that write, overwrite, delete and read files whose volumes move, for tools/move-check."""
+"""Clients that write, overwrite, delete and read files whose volumes move, for Tests/System/move-check."""
 
 import hashlib
 import random

@@ -81,7 +81,7 @@ def or_skip(condition: str, line: str) -> str:
 BUILD = Step("build", "tools/lib/swift-build --product weed", ("setup",), prepares=True)
 # `fit_build` names the targets.
 BUILD_TESTS = Step("build-tests", "tools/lib/swift-build --build-tests", ("setup",), prepares=True)
-SEAWEEDFS = Step("install-seaweedfs", or_skip("tools/go-original", "SeaweedFS: it cannot be installed"), ("setup",), prepares=True)
+SEAWEEDFS = Step("install-seaweedfs", or_skip("tools/dev/go-original", "SeaweedFS: it cannot be installed"), ("setup",), prepares=True)
 BUILT, TESTS_BUILT = (BUILD.name,), (BUILD_TESTS.name,)
 TOOLCHAIN = "python3 -B tools/lib/toolchain.py"
 WARNINGS = Step("warnings", f"{TOOLCHAIN} if-tested {TOOLCHAIN} warnings .build/debug", (*BUILT, *TESTS_BUILT))
@@ -113,22 +113,22 @@ def fit_build(suite: str, steps: list[Step]) -> list[Step]:
 def quick() -> list[Step]:
     return [
         Step("setup", "tools/setup --quick", prepares=True),
-        Step("tidy", "tools/tidy --no-format && tools/lint-python", ("setup",), Lane.SIDE),
-        Step("format", f"{TOOLCHAIN} if-tested tools/tidy --format-only", ("setup",), Lane.SIDE),
+        Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python", ("setup",), Lane.SIDE),
+        Step("format", f"{TOOLCHAIN} if-tested tools/dev/tidy --format-only", ("setup",), Lane.SIDE),
         Step("runner", "Tests/System/runner.py", ("setup",), Lane.SIDE),
         Step("scripts", "Tests/System/scripts.py", ("setup",), Lane.SIDE),
         Step("openapi-routes", "Tests/System/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
         BUILD_TESTS,
         WARNINGS,
-        Step("api", f"{TOOLCHAIN} if-tested tools/api-check", BUILT),
+        Step("api", f"{TOOLCHAIN} if-tested tools/dev/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
         *(target_step(target) for target in targets() if target not in LONG_TARGETS),
     ]
 
 
 def simulation(name: str, arguments: str, target: str) -> Step:
-    return Step(name, f"TEST_PROGRAM={TEST_PROGRAM} tools/simulate {arguments}", TESTS_BUILT, Lane.BACKGROUND, targets=(target,))
+    return Step(name, f"TEST_PROGRAM={TEST_PROGRAM} tools/dev/simulate {arguments}", TESTS_BUILT, Lane.BACKGROUND, targets=(target,))
 
 
 def full() -> list[Step]:
@@ -161,20 +161,20 @@ def full() -> list[Step]:
             "stored-formats": "Tests/System/stored_formats.py",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
-            "real-input": "tools/real-input --limit 400 --largest 4000000",
-            "kill-loop": "tools/kill-loop --rounds 3 --threads 4",
+            "real-input": "Tests/System/real-input --limit 400 --largest 4000000",
+            "kill-loop": "Tests/System/kill-loop --rounds 3 --threads 4",
             # The time of a restart says little about a debug build on a busy machine.
-            "memory-check": "tools/memory-check --needles 50000 --large-gb 0.2 --read-mb 4 --reads 4000 --writes 500 --restart-seconds 60",
-            "hostile-clients": "tools/hostile-clients --quick",
-            "masters-check": "tools/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
-            "crash-images": "tools/crash-images --lives 1 --images 25",
+            "memory-check": "Tests/System/memory-check --needles 50000 --large-gb 0.2 --read-mb 4 --reads 4000 --writes 500 --restart-seconds 60",
+            "hostile-clients": "Tests/System/hostile-clients --quick",
+            "masters-check": "Tests/System/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
+            "crash-images": "Tests/System/crash-images --lives 1 --images 25",
             "shortages": "Tests/System/shortages.py",
-            "cluster-check": "tools/cluster-check --only placement,loss,wipe --limit 300",
-            "move-check": "tools/move-check --only move,crash --moves 4 --crashes 3",
+            "cluster-check": "Tests/System/cluster-check --only placement,loss,wipe --limit 300",
+            "move-check": "Tests/System/move-check --only move,crash --moves 4 --crashes 3",
             "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
             "lmdb-version": "Tests/System/lmdb_version.py",
-            "cache-check": "tools/cache-check",
-            "metrics-check": "tools/metrics-check",
+            "cache-check": "Tests/System/cache-check",
+            "metrics-check": "Tests/System/metrics-check",
             "docs": "Tests/System/docs.py",
             "deploy": "Tests/System/deploy.py",
             "images": "Tests/System/images.py",
@@ -188,10 +188,10 @@ def system() -> list[Step]:
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
               if path.stem not in ("file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
-    checks |= {name: f"tools/{name}" for name in [
+    checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
-    checks["package-check"] += " && tools/package-check --release trixie"
+    checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
                "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
@@ -199,29 +199,29 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"tools/build-release {EARLIER_RELEASE} && tools/build-release {CATALOG_RELEASE}",
+        Step("earlier-release", f"tools/dev/build-release {EARLIER_RELEASE} && tools/dev/build-release {CATALOG_RELEASE}",
              ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("recent-releases", f"tools/build-release --quick {ERASURE_RELEASE} && tools/build-release --quick {LAST_RELEASE}",
+        Step("recent-releases", f"tools/dev/build-release --quick {ERASURE_RELEASE} && tools/dev/build-release --quick {LAST_RELEASE}",
              ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("build-fuzzer", "tools/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("simulate-masters", "tools/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
-        Step("simulate-cluster", "tools/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
-        Step("simulate-years", "tools/simulate --years 1 200", ("simulate-cluster",), Lane.BACKGROUND),
+        Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
+        Step("simulate-cluster", "tools/dev/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-cluster",), Lane.BACKGROUND),
         Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
              ("simulate-years",), Lane.BACKGROUND),
-        Step("mutants", "tools/mutants", ("setup",), Lane.BACKGROUND),
+        Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
-        Step("engine-check", "tools/engine-check", ("setup",), Lane.BACKGROUND),
+        Step("engine-check", "Tests/System/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(binary, ("release", SEAWEEDFS.name), {
-            "interop": "tools/interop", "takeover": "tools/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
+            "interop": "Tests/System/interop", "takeover": "Tests/System/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release", "earlier-release"), {
-            "upgrade-check": f"OLD_WEED=$(tools/build-release {EARLIER_RELEASE}) tools/upgrade-check",
-            "upgrade-check-0.2": f"OLD_WEED=$(tools/build-release {CATALOG_RELEASE}) tools/upgrade-check --has-catalog"}),
+            "upgrade-check": f"OLD_WEED=$(tools/dev/build-release {EARLIER_RELEASE}) Tests/System/upgrade-check",
+            "upgrade-check-0.2": f"OLD_WEED=$(tools/dev/build-release {CATALOG_RELEASE}) Tests/System/upgrade-check --has-catalog"}),
         *process_checks(binary, ("release", "recent-releases"), {
-            "file_systems": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
-            "upgrade": f"OLD_WEED=$(tools/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
-            "upgrade-0.3": f"OLD_WEED=$(tools/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
-        Step("fuzz", "tools/fuzz 3", ("build-fuzzer",)),
+            "file_systems": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
+            "upgrade": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
+            "upgrade-0.3": f"OLD_WEED=$(tools/dev/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
+        Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
         # Instrumented tests need the whole machine, which the other lanes have left by now.

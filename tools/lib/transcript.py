@@ -1,5 +1,5 @@
 """A day of an operator at the original's shell: the same words to a cluster of ours and to one of the
-original, whose answers are compared line by line; part of tools/interop."""
+original, whose answers are compared line by line; part of Tests/System/interop."""
 
 import difflib
 import random

@@ -88,7 +88,7 @@ import Testing
         try MastersWorld(seed: seed).run()
     }
 
-    /// Within one process; `tools/simulate` compares two, which hash differently.
+    /// Within one process; `tools/dev/simulate` compares two, which hash differently.
     @Test func theSameSeedGivesTheSameRun() throws {
         for seed in UInt64(1)...20 {
             let (one, two) = (MastersWorld(seed: seed), MastersWorld(seed: seed))

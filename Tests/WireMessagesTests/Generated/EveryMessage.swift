@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from all .proto files: change that, not this.
+// Written by tools/dev/generate-messages from all .proto files: change that, not this.
 // swift-format-ignore-file
 
 import WireMessages

@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from heartbeat.proto: change that, not this.
+// Written by tools/dev/generate-messages from heartbeat.proto: change that, not this.
 // swift-format-ignore-file
 
 /// A volume server's report: a full list, a delta, or a list of erasure coded shards. An empty list is ignored unless

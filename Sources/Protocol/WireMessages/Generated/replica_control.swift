@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from replica_control.proto: change that, not this.
+// Written by tools/dev/generate-messages from replica_control.proto: change that, not this.
 // swift-format-ignore-file
 
 /// configured is a replication xyz as x*100 + y*10 + z.

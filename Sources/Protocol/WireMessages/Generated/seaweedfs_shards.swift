@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from seaweedfs_shards.proto: change that, not this.
+// Written by tools/dev/generate-messages from seaweedfs_shards.proto: change that, not this.
 // swift-format-ignore-file
 
 /// encode_ts_ns identifies one encoding of the volume; 0 matches any.

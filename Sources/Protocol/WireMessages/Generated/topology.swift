@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from topology.proto: change that, not this.
+// Written by tools/dev/generate-messages from topology.proto: change that, not this.
 // swift-format-ignore-file
 
 /// The volumes of one disk type, at any level of the topology.

@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from volume_copy.proto: change that, not this.
+// Written by tools/dev/generate-messages from volume_copy.proto: change that, not this.
 // swift-format-ignore-file
 
 /// is_moving (weed extension): the copy will replace the source. Client writes wait until VolumeHold releases them,

@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from volume_server.proto: change that, not this.
+// Written by tools/dev/generate-messages from volume_server.proto: change that, not this.
 // swift-format-ignore-file
 
 /// The methods of `volume_server_pb.VolumeServer`.

@@ -1,4 +1,4 @@
-// Written by tools/generate-messages from volume_server_state.proto: change that, not this.
+// Written by tools/dev/generate-messages from volume_server_state.proto: change that, not this.
 // swift-format-ignore-file
 
 /// maintenance: the server takes no new volumes.
