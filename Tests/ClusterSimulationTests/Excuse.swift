@@ -10,7 +10,7 @@ enum Excuse: String, CaseIterable {
     case faultAfterVerification = "Fault after verification"
     case unfinishedCopy = "Unfinished copy"
     case changeWithoutEpoch = "Change without an epoch"
-    case copiedVersion = "Copied version"
+    case misdatedVersion = "Misdated version"
     case compactedDelete = "Compacted delete"
     case lostRange = "Lost range beside a restored disk"
     case restoredCatalog = "Restored catalog"
@@ -41,8 +41,8 @@ enum Excuse: String, CaseIterable {
         case .adoption, .compactedDelete, .lostJournal: 0.1
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
-        case .changeWithoutEpoch: 0.01
-        case .copiedVersion, .damagedTail, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
+        case .changeWithoutEpoch, .misdatedVersion: 0.01
+        case .damagedTail, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.
         case .staleTail: 0

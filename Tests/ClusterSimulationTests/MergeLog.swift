@@ -8,6 +8,7 @@ import ReplicaControl
 /// What the replicas held when they were merged, which shows why a merge chose an older version.
 final class MergeLog {
     private struct Participant {
+        let disk: Ledger.DiskNumber
         let contents: [Content]
         /// The append time of each key's last change; `nil` once a compaction has dropped it.
         let times: [Ticks?]
@@ -50,7 +51,7 @@ final class MergeLog {
                 let status = server.status(id)
             else { return nil }
             return Participant(
-                contents: contents,
+                disk: server.machine.diskNumber, contents: contents,
                 times: server.outage.bypassed { contents.indices.map(volume.timeOfLastChange) },
                 isMember: history.row?[server.machine.directory] == .member,
                 isIncomplete: status.isIncomplete,
@@ -103,12 +104,17 @@ final class MergeLog {
             {
                 return .mergeByClocks
             }
-            // The older version's record was indeed appended after the newer change had begun.
-            guard actual >= began else { continue }
+            // Either the older version was appended after the newer change, or that left no record.
+            let isRepeated = world.oracle.operations.contains {
+                $0.volume == id && $0.key == key && $0.began == began
+                    && ($0.isDelete || $0.restoration != nil)
+                    && $0.recordedOn.isDisjoint(with: right.map(\.disk))
+            }
+            guard actual >= began || isRepeated else { continue }
             if case .file(let number) = winner, world.oracle.operations[number].ended == 0 {
                 return .foreignFile
             }
-            return .copiedVersion
+            return .misdatedVersion
         }
         return nil
     }

@@ -83,6 +83,8 @@ final class Operation: @unchecked Sendable {
     var hasEffect = false
     /// The disks on which it has succeeded.
     var disks: Set<Ledger.DiskNumber> = []
+    /// The disks on which it has written a record, which a repeated change does not.
+    var recordedOn: Set<Ledger.DiskNumber> = []
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?

@@ -107,6 +107,7 @@ extension Server {
         after(diskTime, orElse: { finish(.failure(.closed(id))) }) { [self] in
             // The engine's pools run inline, so it has answered when the call returns.
             let result = Box(Result<Void, NeedleError>.failure(.closed(id)))
+            let lastAppend = volume.lastAppend
             if operation.isDelete {
                 volume.delete(key, cookie: Oracle.cookie, condition: condition) {
                     result.value = $0.map { _ in }
@@ -117,6 +118,7 @@ extension Server {
                     result.value = $0.map { _ in }
                 }
             }
+            if volume.lastAppend != lastAppend { operation.recordedOn.insert(machine.diskNumber) }
             switch result.value {
             case .failure(let error) where error.isRefusal: break
             default: operation.hasEffect = true
