@@ -2,6 +2,7 @@ internal import Replication
 internal import Erasure
 internal import Log
 internal import Model
+internal import Needles
 internal import Platform
 internal import ReplicaControl
 internal import Synchronization
@@ -88,8 +89,11 @@ final class ShardStore: Sendable {
             throw StepError(.notFound, "\(copy.path) is from another attempt to encode the volume")
         }
         do throws(DiskError) {
-            var run = try open(copy).read(pages, of: number, format)
+            let shard = try open(copy)
+            var run = try shard.read(pages, of: number, format)
             guard !run.isIntact else { return run }
+            // The reader would call its files lost, although a failing disk may return.
+            try ReadProbe.requireReadable(shard.file)
             if !copy.isDamaged { update(copy) { $0.isDamaged = true } }
             run.hasUnreadCopy = copies(of: copy.id).contains { !$0.isDamaged }
             return run

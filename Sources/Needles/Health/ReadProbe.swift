@@ -1,7 +1,7 @@
-internal import Platform
+package import Platform
 
 /// Finds out whether a disk can be read, from a few sectors of its files and past the page cache.
-struct ReadProbe: Sendable {
+package struct ReadProbe: Sendable {
     /// A file to read; an open one also shows the state of a disk that has been unmounted.
     enum Sample {
         case open(any DiskFile)
@@ -66,6 +66,11 @@ struct ReadProbe: Sendable {
             }
         }
         return false
+    }
+
+    /// Throws if no part of a file can be read, so that what seems damaged in it may be intact.
+    package static func requireReadable(_ file: any DiskFile) throws(DiskError) {
+        if case .unreadable(let error) = ReadProbe(samples: [.open(file)]).run() { throw error }
     }
 
     /// Returns whether some part of a file can be read, so that an error in it is a bad sector.

@@ -3,7 +3,7 @@ package import Platform
 
 /// Reads the file of one shard.
 package struct ShardFile: Sendable {
-    let file: any DiskFile
+    package let file: any DiskFile
 
     package init(_ file: any DiskFile) { self.file = file }
 
