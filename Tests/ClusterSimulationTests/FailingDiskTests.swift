@@ -54,6 +54,32 @@ import Testing
         }
     }
 
+    @Test func shardsOnDyingDisksMakeNoFileDamaged() {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: true), for: id)
+            try world.waitForOrder(id)
+            for number in [1, 2] { world.machines[number].server?.outage.begin(.reads) }
+            for key in 0..<History.keyCount { _ = try world.get(key, in: id, on: 0) }
+            try world.expect(world.volume(id, on: 0).damagedKeys.isEmpty, "no damage")
+        }
+    }
+
+    @Test func aMergeFailsIfTheMembersCannotReadTheirShards() {
+        World.play(racks: [4], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[3].receiveFiles(of: id, from: world.machines[0])
+            try world.run(for: second)
+            for key in 0..<History.keyCount { try world.put(key, in: id, on: 0) }
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: true), for: id)
+            for file in world.shards[id].files.prefix(2) { world.erasure.lose(file) }
+            world.machines[3].start()
+            try world.run(for: 5 * second)
+            let job = try world.perform(.merge(including: world.key(3)), for: id)
+            try world.expect(job.failure == .refused, "a failure")
+        }
+    }
+
     @Test func theAdviceRemovesExpiredShardsWhoseReplicasAndMastersAreLost() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             let id = try world.makeVolume(1, ttl: TimeToLive(minutes: 1), on: [0, 1])

@@ -124,7 +124,7 @@ extension ReplicaSet {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
             return false
         }
-        return ShardSet(base, among: shards).lacking.count > base.ratio.parity
+        return ShardSet(base, among: shards).hasTooFewIntact
     }
 
     /// Returns whether a replica's base cannot be read, and no rebuild will change that.

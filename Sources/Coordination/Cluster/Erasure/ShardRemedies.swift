@@ -103,7 +103,7 @@ struct ShardRemedies<Map: ClusterMap> {
     /// With enough intact shards, a refusal has another cause.
     private var isBeyondRebuilding: Bool {
         wasRefused && !self.set.members.isEmpty
-            && self.set.bases.contains { $0.lacking.count > $0.encoding.ratio.parity }
+            && self.set.bases.contains(where: \.hasTooFewIntact)
     }
 
     /// The one member whose base is lost, if the others have its files and no removal has failed.

@@ -54,6 +54,8 @@ package struct ShardSet: Sendable {
     }
     /// The number of different shards among ``sources``.
     var readableCount: Int { encoding.ratio.total - numbers(without: sources).count }
+    /// Whether more shards are missing or damaged than the parity replaces.
+    var hasTooFewIntact: Bool { lacking.count > encoding.ratio.parity }
     /// Whether the base can be read, unless too many shards are damaged at the same place.
     package var isReadable: Bool { readableCount >= encoding.ratio.data }
 

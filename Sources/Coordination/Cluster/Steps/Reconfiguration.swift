@@ -130,16 +130,21 @@ struct Reconfiguration: Sendable {
         let reconciled = try await reconcile(fence, to: content)
         let absorbed = await absorb(fence.replicas, into: content.source, in: fence.epoch)
         try await install(reconciled, excluding: absorbed, after: fence)
-        // If the outsider's shards are unreadable, only its tail was merged. The job must then fail,
-        // or status would advise the same merge again.
+        // Unreadable shards on either side leave the merge unfinished. The job must then fail, or
+        // status would advise the same merge again.
+        guard let outsider = change.mergeSource.flatMap(set.replica(on:)) else { return }
         let isUnfinished = absorbed.isEmpty || content.source.replica.status?.damagedFiles != 0
-        if isUnfinished, let outsider = change.mergeSource.flatMap(set.replica(on:)),
-            set.hasDoubtfulBase(outsider)
-        {
+        if isUnfinished, set.hasDoubtfulBase(outsider) {
             throw StepError(
                 .refused,
                 "the newer files on \(outsider.server.url) were merged, but some of its others "
                     + "cannot be read without their shards: see weed cluster status")
+        }
+        if absorbed.isEmpty, set.bases.contains(where: \.hasTooFewIntact) {
+            throw StepError(
+                .refused,
+                "the newer files on \(outsider.server.url) were merged, but it is kept, because the "
+                    + "members lack too many shards: see weed cluster status")
         }
     }
 
