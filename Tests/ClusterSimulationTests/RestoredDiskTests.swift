@@ -114,6 +114,23 @@ import Testing
         }
     }
 
+    @Test func aRestoredCatalogKeepsAMemberThatWasGivenUpSince() {
+        World.play(racks: [3], seeds: 1...3) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let (catalog, wanted) = (world.register, world.contents(id, on: 0))
+            world.machines[0].stop()
+            try world.restoreSnapshot(on: 1)
+            try world.run(for: 5 * second)
+            try world.perform(.repair, for: id)
+            world.restoreMasters(catalog, after: 5 * second)
+            world.machines[0].start()
+            try world.followAdvice(for: id)
+            try world.expect(world.servers(with: id)[0].contents(id) == wanted, "the overwrite")
+        }
+    }
+
     @Test func aRepairedFileLosesAMergeToALaterVersion() {
         World.play(racks: [3], seeds: 1...1) { world in
             world.oracle.padding = 10_000

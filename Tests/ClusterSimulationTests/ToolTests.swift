@@ -8,6 +8,17 @@ import Testing
 
 /// What SeaweedFS's shell does to volumes while it holds the admin lock.
 @Suite(.serialized) struct ToolTests {
+    @Test func aCopyThatArrivesAfterItsPlaceWasRetiredIsCleanedUp() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            try world.perform(.move(from: nil, to: nil), for: id)
+            world.machines[0].server?.copy(id, from: world.machines[1], isHeld: true) { _ in }
+            try world.run(for: 20 * second)
+            try world.expect(world.holders(of: id) == [0, 1], "time for a tool to add the copy")
+            try world.waitForOrder(id, on: [1])
+        }
+    }
+
     /// Runs a script on a volume with three thin replicas, which must still be encoded afterwards.
     private func playEncoded(
         catching plants: [Plant] = [], sourceLocation: SourceLocation = #_sourceLocation,

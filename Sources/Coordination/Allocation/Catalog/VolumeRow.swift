@@ -357,7 +357,7 @@ extension VolumeRow {
         for directory in formerMembers { self[directory] = nil }
     }
 
-    /// Records that a comparison found all changes of a non-member on the members.
+    /// Records the proof that the members have all changes of a non-member.
     package mutating func recordStale(_ directory: DirectoryID) { self[directory] = .excluded }
 
     /// Records that the members were verified, so that a former member can be deleted.

@@ -40,6 +40,7 @@ extension Checker {
             if running == nil {
                 followReplication(&row)
                 endWaiting(&row)
+                listLateCopies(&row)
             }
         }
         return row != set.row || set.isProvisional ? .put(row) : nil
@@ -67,7 +68,14 @@ extension Checker {
         row.recallGoal(from: self.set.members)
         let witnessesAreCurrent =
             !witnesses.isEmpty && witnesses.allSatisfy { $0.status?.epoch == newest }
-        if row.mode == .epochs, !self.set.hasUnreportedMember, witnessesAreCurrent {
+        // If another replica has joined since, a member that is behind may have been given up for
+        // it, with changes that the witnesses never got.
+        let mayBeReplaced =
+            self.set.members.contains { evidence.newestEpoch(of: $0) < newest }
+            && (self.set.unlisted + self.set.leftovers).contains {
+                evidence.newestEpoch(of: $0) > self.set.row.epoch
+            }
+        if row.mode == .epochs, !self.set.hasUnreportedMember, witnessesAreCurrent, !mayBeReplaced {
             // The members stand, but nothing shows that the other roles still hold.
             for replica in row.replicas where replica.role != .member {
                 row.unlist(replica.directory)
@@ -134,6 +142,20 @@ extension Checker {
         } else {
             row.abandonCreation()
         }
+    }
+
+    /// Has the copies cleaned up that a delayed request made where a replica was already retired.
+    ///
+    /// A tool's copy looks the same until it asks to join, so each gets ``joiningTime`` for that.
+    private mutating func listLateCopies(_ row: inout VolumeRow) {
+        let late = set.unlisted.filter {
+            $0.isHeld && $0.status?.wasActive == false && row[$0.directory] == .retired
+                && ReplicaEvidence(set).provesStale($0)
+        }
+        note.lateCopySince = late.isEmpty ? nil : note.lateCopySince ?? now
+        guard let since = note.lateCopySince, note.hasReached(since + Checker.joiningTime, now: now)
+        else { return }
+        for copy in late { row.recordStale(copy.directory) }
     }
 
     private mutating func dropVanished(_ row: inout VolumeRow) {

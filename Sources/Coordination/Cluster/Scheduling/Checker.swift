@@ -25,8 +25,11 @@ struct Checker<Map: ClusterMap> {
     mutating func nextJob() -> Job? {
         expireNoteEntries()
         // The catalog is older than the replicas, as after a restore of the masters. Correcting it
-        // needs every member's epoch, so wait for the members to reconnect.
-        if ReplicaEvidence(set).isCatalogOutdated, awaitsLateMember() { return nil }
+        // needs the epoch of every replica, listed or not, so wait for the servers to reconnect.
+        if planner.conditions.isWarmingUp, ReplicaEvidence(set).isCatalogOutdated {
+            note.wake(at: now + .seconds(1))
+            return nil
+        }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
             return job

@@ -97,6 +97,8 @@ package struct VolumeSchedulingState: Sendable {
     /// `abandonedSince`: a joining replica is missing from its server. After the wait it is
     /// retired.
     var completeSince, emptySince, abandonedSince: Duration?
+    /// Since when a copy that nobody waits for has been in a retired replica's place.
+    var lateCopySince: Duration?
     /// When to compare diverged members again.
     var nextComparison: Duration?
     /// When to check the volume again even if nothing changes.
@@ -107,7 +109,7 @@ package struct VolumeSchedulingState: Sendable {
             && resets.isEmpty && backOffs.isEmpty && completeSince == nil
             && emptySince == nil && shardsMissingSince == nil
             && blockedStep == nil && misdated == nil && abandonedSince == nil
-            && nextComparison == nil && wakeAt == nil
+            && lateCopySince == nil && nextComparison == nil && wakeAt == nil
     }
 
     /// Returns how many files and deletes the replica in `directory` has that the members lack.
