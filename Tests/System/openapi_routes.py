@@ -101,7 +101,7 @@ class Description(unittest.TestCase):
             "Cause": ["enum CauseName"],
             "Drain.state": ["enum DrainState"],
             "Issue": ["struct VolumeIssue", "enum Kind"],
-            "Job.kind": ["struct Job", "enum Kind"],
+            "Job.kind": ["enum JobKind"],
             "Job.state": ["enum JobState"],
             "Replica.role": ["enum RoleName"],
             "Replica.state": ["enum ReplicaStateName"],
