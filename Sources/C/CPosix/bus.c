@@ -3,15 +3,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 // All of this runs inside a signal handler: no memory is taken, no lock, and nothing is called that
-// signal-safety(7) does not name.
+// signal-safety(7) does not name, apart from plain system calls.
 
 static struct sigaction before;
 static int maps = -1;
@@ -21,9 +23,13 @@ static __thread sigjmp_buf *volatile recovery __attribute__((tls_model("initial-
 
 static int digit(char c) { return c <= '9' ? c - '0' : c - 'a' + 10; }
 
-// The name of the file that an address is mapped from, out of lines like
+struct range {
+    uintptr_t start, end;
+};
+
+// The name and range of the file that an address is mapped from, out of lines like
 // `7f01c0-7f02c0 r--s 00000000 fe:00 1234    /data/3.1.lmdb`; 0 when there is none.
-static int find_file(uintptr_t address, char *name, size_t size) {
+static int find_file(uintptr_t address, char *name, size_t size, struct range *range) {
     static char buffer[4096];
     enum { START, END, MIDDLE, NAME } part = START;
     uintptr_t start = 0, end = 0;
@@ -34,6 +40,7 @@ static int find_file(uintptr_t address, char *name, size_t size) {
             char c = buffer[i];
             if (c == '\n') {
                 name[length] = 0;
+                *range = (struct range){start, end};
                 if (start <= address && address < end) return length > 0;
                 start = end = length = 0;
                 part = START;
@@ -55,6 +62,21 @@ static int find_file(uintptr_t address, char *name, size_t size) {
 static int ends(const char *name, const char *suffix) {
     size_t length = strlen(name), end = strlen(suffix);
     return length > end && strcmp(name + length - end, suffix) == 0;
+}
+
+// Goes on with a private copy of an index's lock file, if the fault was a write to a readable page.
+// A full btrfs refuses such writes once it lacks space for metadata. The file is removed, because a
+// later opening must not find its outdated transaction number.
+static int make_private(const char *name, struct range range, uintptr_t address) {
+    if (!ends(name, ".lmdb-lock")) return 0;
+    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+    char byte;
+    int is_done = pread(fd, &byte, 1, address - range.start) == 1 && unlink(name) == 0 &&
+                  mmap((void *)range.start, range.end - range.start, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_FIXED, fd, 0) != MAP_FAILED;
+    close(fd);
+    return is_done;
 }
 
 static void tell(const char *name) {
@@ -83,11 +105,25 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
         siglongjmp(*recovery, 1);
     }
     static char name[PATH_MAX + 16];
-    // a second thread waits for the first one to end the process
-    while (atomic_flag_test_and_set(&is_taken)) pause();
+    // The number of private copies, and its value when this thread last repeated an access.
+    static unsigned copies;
+    static __thread unsigned seen __attribute__((tls_model("initial-exec")));
+    int saved = errno;
+    // A second thread waits for the first one, which usually ends the process.
+    while (atomic_flag_test_and_set(&is_taken)) poll(0, 0, 1);
     // another reason, such as a signal that somebody sent, says nothing about a file
     int is_fault = info->si_code == BUS_ADRERR;
-    if (is_fault && lseek(maps, 0, SEEK_SET) == 0 && find_file((uintptr_t)info->si_addr, name, sizeof name)) {
+    uintptr_t address = (uintptr_t)info->si_addr;
+    struct range range;
+    if (is_fault && lseek(maps, 0, SEEK_SET) == 0 && find_file(address, name, sizeof name, &range)) {
+        copies += make_private(name, range, address);
+        // The access is repeated once after each copy, which another thread may have made for it.
+        if (seen != copies) {
+            seen = copies;
+            atomic_flag_clear(&is_taken);
+            errno = saved;
+            return;
+        }
         tell(name);
     }
     sigaction(number, &before, 0);
