@@ -138,6 +138,8 @@ import Testing
             world.machines[2].receiveFiles(of: id, from: world.machines[0])
             try world.run(for: second)
             try world.perform(.setReplication(.init(stored: 1)), for: id)
+            try world.wait(for: "a second member") { world.lookup(id).count == 2 }
+            try world.run(for: second)
             world.elect(after: 10 * second)
             world.machines[2].start()
             try world.run(for: 3 * second)
