@@ -91,6 +91,18 @@ import Testing
             world.recoverMasters(from: MasterState())
             for machine in world.machines { machine.start() }
             try world.expect(!world.shards[id].files.isEmpty, "shards")
+            try world.run(for: 30 * second)
+            let leader = try #require(world.leader)
+            var note = VolumeSchedulingState()
+            note.expiredEncodings = [world.shards[id].files[0].id.encoding &+ 1]
+            leader.scheduler.notes[id] = note
+            let health = try #require(world.health(of: id))
+            let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+            try world.expect(
+                health.issues.flatMap { remedies.commands(for: $0, of: health) } == [
+                    .decode(force: true)
+                ],
+                "a decode, because only another encoding is known to have expired")
             try world.followAdvice(for: id)
         }
     }

@@ -93,7 +93,7 @@ struct Extraction {
             return map.replicas(of: id).first { $0.server.key == target.key }?.status
         }
         if status == nil, hasExpired, set.hasOnlyShards {
-            job.updateNote { $0.hasExpiredShards = true }
+            job.updateNote { $0.expiredEncodings.formUnion(set.salvageableEncodings) }
             throw StepError(
                 .refused,
                 "the files in the shards of volume \(id) have expired: see weed cluster status")

@@ -216,12 +216,14 @@ extension VolumeRow {
 
 extension ReplicaSet {
     /// Whether the ``salvageableShards`` of some encoding can restore all of its files.
-    var hasEnoughShardsToSalvage: Bool {
-        let shards = salvageableShards
-        return shards.contains { shard in
-            Set(shards.filter { $0.encoding == shard.encoding }.map(\.number)).count
-                >= shard.status.ratio?.data ?? .max
+    var hasEnoughShardsToSalvage: Bool { !salvageableEncodings.isEmpty }
+
+    /// The encodings whose ``salvageableShards`` can restore all of their files.
+    var salvageableEncodings: Set<EncodingID> {
+        let complete = Dictionary(grouping: salvageableShards, by: \.encoding).filter { _, shards in
+            shards.contains { Set(shards.map(\.number)).count >= $0.status.ratio?.data ?? .max }
         }
+        return Set(complete.keys)
     }
 
     /// The shards from which a volume without members can be built, of any encoding.

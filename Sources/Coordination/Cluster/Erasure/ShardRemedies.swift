@@ -72,8 +72,8 @@ struct ShardRemedies<Map: ClusterMap> {
         let conversion = ExtractionPlanner(planner: planner, set: set)
         if conversion.isUnconverted { return .decode(force: conversion.lacksShards) }
         let haveLastCopies =
-            set.hasOnlyShards && set.hasEnoughShardsToSalvage
-            && volume.note?.hasExpiredShards != true
+            set.hasOnlyShards
+            && !set.salvageableEncodings.isSubset(of: volume.note?.expiredEncodings ?? [])
         if haveLastCopies { return .decode(force: true) }
         // Only active members show that a live volume does without these shards.
         if set.isLive, !set.isActive { return nil }

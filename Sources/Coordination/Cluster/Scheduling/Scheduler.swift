@@ -352,7 +352,9 @@ package struct Scheduler: Sendable {
         // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
-            if notes[id]?.hasExpiredShards != true || map.shards(of: id).isEmpty { notes[id] = nil }
+            if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
+                notes[id] = nil
+            }
             return []
         }
         var checker = Checker(

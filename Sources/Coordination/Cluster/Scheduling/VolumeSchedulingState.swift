@@ -75,8 +75,8 @@ package struct VolumeSchedulingState: Sendable {
 
     /// Whether a server has refused the last rebuild or conversion, as it does if data is lost.
     var isBeyondRepair = false
-    /// Whether a replica that was built from the volume's shards alone had already expired.
-    var hasExpiredShards = false
+    /// The encodings that were available when a replica built from the newest had already expired.
+    var expiredEncodings: Set<EncodingID> = []
     var comparisons: [DirectoryID: Comparison] = [:]
     /// For each replica, the epoch in which a fence directive cleared its `hasUnreplicatedChanges`
     /// flag.
@@ -110,6 +110,7 @@ package struct VolumeSchedulingState: Sendable {
             && emptySince == nil && shardsMissingSince == nil
             && blockedStep == nil && misdated == nil && abandonedSince == nil
             && lateCopySince == nil && nextComparison == nil && wakeAt == nil
+            && expiredEncodings.isEmpty
     }
 
     /// Returns how many files and deletes the replica in `directory` has that the members lack.
