@@ -10,6 +10,8 @@ struct DifferenceCopier {
     private let sources: [ReplicaPeer]
     private let savesDisplaced: Bool
     private let saved: DisplacedRecords
+    /// The versions that are being copied.
+    private var winners: [NeedleKey: Key] = [:]
     /// The number of files written, deleted or recorded as lost.
     private(set) var files: UInt64 = 0
     /// The number of displaced records: local ones backed up before being replaced or deleted.
@@ -31,12 +33,12 @@ struct DifferenceCopier {
     mutating func copy(_ rows: [ReplicaDiff.Row], takesLatest: Bool) async throws(StepError) {
         var deleted: [NeedleKey] = []
         var wanted = [[Key]](repeating: [], count: sources.count)
-        var winners: [Key] = []
+        winners = [:]
         for row in rows {
             guard let source = takesLatest ? DifferenceCopier.latest(row) : 0,
                 row.others[source]?.content != row.own?.content
             else { continue }
-            if let winner = row.others[source] { winners.append(winner) }
+            winners[row.key] = row.others[source]
             if let version = row.others[source], !version.isDeleted {
                 wanted[source].append(version)
             } else {
@@ -45,19 +47,6 @@ struct DifferenceCopier {
         }
         try await delete(deleted)
         for (source, versions) in wanted.enumerated() { try await fetch(versions, from: source) }
-        try await rememberTimes(of: winners)
-    }
-
-    private func rememberTimes(of versions: [Key]) async throws(StepError) {
-        guard !versions.isEmpty else { return }
-        try await access.run { volume in
-            for version in versions {
-                guard let copy = try volume.keyState(version.key),
-                    copy.fingerprint == version.fingerprint
-                else { continue }
-                volume.originalTimes.note(copy, from: version.stamp)
-            }
-        }
     }
 
     /// Returns the index of the source with the latest version, or `nil` if the local version is
@@ -185,7 +174,19 @@ struct DifferenceCopier {
                 UInt64(try saved.save(keys.filter(volume.isUnexpired)))
             }
         }
-        try await reconciler.write { [volume = access.volume] in try volume.reconcile(changes) }
+        let versions = changes.compactMap { winners[$0.key] }
+        try await reconciler.write { [volume = access.volume] in
+            // The copies of a reconciliation that fails take part in the next merge too.
+            defer {
+                for version in versions {
+                    guard let copy = try? volume.keyState(version.key),
+                        copy.fingerprint == version.fingerprint
+                    else { continue }
+                    volume.originalTimes.note(copy, from: version.stamp)
+                }
+            }
+            try volume.reconcile(changes)
+        }
         files += UInt64(changes.count)
     }
 }
