@@ -5,15 +5,20 @@ struct Coverage: Sendable, CustomStringConvertible {
     private(set) var meetings: [Disturbance: [String: Int]] = [:]
     /// The seeds that needed each excuse.
     private(set) var excusedSeeds: [Excuse: Set<UInt64>] = [:]
+    /// How often each excuse was applied to a key.
+    private var excusedKeys: [Excuse: Int] = [:]
 
     mutating func note(_ excuse: Excuse, in seed: UInt64) {
         excusedSeeds[excuse, default: []].insert(seed)
+        excusedKeys[excuse, default: 0] += 1
     }
 
-    /// The excuses that more seeds needed than their bounds allow.
+    /// The excuses that more seeds or keys needed than their bounds allow.
     var overusedExcuses: [Excuse] {
         Excuse.allCases.filter {
-            excusedSeeds[$0]?.count ?? 0 > $0.bound(among: counts["seeds"] ?? 0)
+            let bound = $0.bound(among: counts["seeds"] ?? 0)
+            return excusedSeeds[$0]?.count ?? 0 > bound
+                || excusedKeys[$0] ?? 0 > bound * Excuse.keysPerSeed
         }
     }
 
@@ -26,6 +31,7 @@ struct Coverage: Sendable, CustomStringConvertible {
     mutating func add(_ other: Coverage) {
         counts.merge(other.counts, uniquingKeysWith: +)
         excusedSeeds.merge(other.excusedSeeds) { $0.union($1) }
+        excusedKeys.merge(other.excusedKeys, uniquingKeysWith: +)
         meetings.merge(other.meetings) { $0.merging($1, uniquingKeysWith: +) }
     }
 
@@ -59,7 +65,8 @@ struct Coverage: Sendable, CustomStringConvertible {
         let head = padded("", 20) + steps.joined(separator: "  ")
         let excuses = Excuse.allCases.compactMap { excuse in
             excusedSeeds[excuse].map {
-                "excused: \(excuse.rawValue) in \($0.count) seeds of at most "
+                "excused: \(excuse.rawValue) for \(excusedKeys[excuse] ?? 0) keys "
+                    + "in \($0.count) seeds of at most "
                     + "\(excuse.bound(among: counts["seeds"] ?? 0)), first \($0.sorted().prefix(3))"
             }
         }

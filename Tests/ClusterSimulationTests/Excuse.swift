@@ -33,6 +33,9 @@ enum Excuse: String, CaseIterable {
     /// The excuses that `docs/guarantees.md` lists as lost changes, in its order.
     static let documented = Array(allCases.prefix { $0 != .noCurrentMember })
 
+    /// How many keys an excuse may cover for each seed that ``bound(among:)`` allows.
+    static let keysPerSeed = 4
+
     /// The share of seeds that may need the excuse, which is about twice the usual one.
     private var share: Double {
         switch self {

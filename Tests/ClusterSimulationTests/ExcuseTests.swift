@@ -14,6 +14,14 @@ import Testing
         #expect(names.filter { $0 != "Case" } == Excuse.documented.map(\.rawValue))
     }
 
+    @Test(arguments: Excuse.allCases) func anExcuseForManyKeysOfOneSeedIsOverused(_ excuse: Excuse)
+    {
+        var coverage = Coverage()
+        coverage.count("seeds")
+        for _ in 0..<50 { coverage.note(excuse, in: 1) }
+        #expect(coverage.overusedExcuses == [excuse])
+    }
+
     @Test(arguments: Excuse.allCases) func anExcuseThatEverySeedNeedsIsOverused(_ excuse: Excuse) {
         var coverage = Coverage()
         coverage.count("seeds", 50)

@@ -183,6 +183,11 @@ final class Ledger {
         } ?? false
     }
 
+    /// Whether a change that failed or overlapped has left a second version that may be current.
+    func hasSeveralVersions(_ number: Int, of id: VolumeID) -> Bool {
+        key(number, of: id)?.candidates.count(where: \.hasEffect) ?? 0 > 1
+    }
+
     func record(_ key: Int, on disk: DiskNumber, of id: VolumeID) -> Record? {
         volumes[id]?.disks[disk]?[key]
     }

@@ -175,7 +175,7 @@ final class LossChecker {
         if case .file(let number) = loss.record.content {
             isSaved = machine.hasSaved(number, of: id)
         }
-        if isSaved, loss.replacement == .damaged,
+        if isSaved, loss.replacement == .damaged, ledger.hasSeveralVersions(loss.key, of: id),
             world.oracle.volumes[id]?.keys[loss.key].damagedAt != nil
         {
             return .damageBesideFailedWrite

@@ -14,10 +14,11 @@ final class MergeLog {
         let times: [Ticks?]
         let isMember: Bool
         let isIncomplete: Bool
-        let wasRolledBack: Bool
+        let rolledBackAt: Ticks?
     }
 
     private struct Merge {
+        let began: Ticks
         let participants: [Participant]
         let usesEpochs: Bool
         let takesLatest: Bool
@@ -28,17 +29,27 @@ final class MergeLog {
     /// By how much a clock was ahead when it showed each millisecond.
     private var leads: [Ticks: Ticks] = [:]
     /// The readings of clocks that were behind.
-    private var lags: [(shown: Ticks, actual: Ticks)] = []
+    private var lags: [(disk: Ledger.DiskNumber, shown: Ticks, actual: Ticks)] = []
+    /// The times of each key in replicas that were opened, and so knew no original times.
+    private var openings: [VolumeID: [[Ticks?]]] = [:]
 
     init(_ world: World) { self.world = world }
 
     /// Notes that the engine has read a machine's clock.
     func noteReading(on machine: Machine) {
-        if machine.clockOffset < 0 { lags.append((world.now + machine.clockOffset, world.now)) }
+        if machine.clockOffset < 0 {
+            lags.append((machine.diskNumber, world.now + machine.clockOffset, world.now))
+        }
         guard machine.clockOffset > 0 else { return }
         let shown = (world.now + machine.clockOffset) / millisecond
         // A copy with a TTL keeps the time to within a millisecond.
         for time in shown...shown + 1 { leads[time] = max(leads[time] ?? 0, machine.clockOffset) }
+    }
+
+    /// Notes a replica that a restart, a copy or a move has opened.
+    func noteOpening(of volume: Volume, on server: Server) {
+        openings[volume.id, default: []].append(
+            server.outage.bypassed { (0..<History.keyCount).map(volume.timeOfLastChange) })
     }
 
     /// Notes a reconciliation that is about to begin.
@@ -55,7 +66,7 @@ final class MergeLog {
                 times: server.outage.bypassed { contents.indices.map(volume.timeOfLastChange) },
                 isMember: history.row?[server.machine.directory] == .member,
                 isIncomplete: status.isIncomplete,
-                wasRolledBack: history.lastRollback >= 0)
+                rolledBackAt: history.rollbacks[server.machine.directory])
         }
         if plan.rule != .mirror { world.coverage.count("merges") }
         world.tell(
@@ -63,7 +74,8 @@ final class MergeLog {
         )
         merges[id, default: []].append(
             Merge(
-                participants: participants, usesEpochs: history.row?.mode == .epochs,
+                began: world.now, participants: participants,
+                usesEpochs: history.row?.mode == .epochs,
                 takesLatest: plan.rule != .mirror || participants.last?.isIncomplete == true))
     }
 
@@ -74,14 +86,14 @@ final class MergeLog {
         for winner: Content, key: Int, of id: VolumeID, over began: Ticks,
         isRight: (Content) -> Bool
     ) -> Excuse? {
-        for merge in (merges[id] ?? []).reversed() {
+        for merge in (merges[id] ?? []).reversed() where merge.began >= began {
             let right = merge.participants.filter { isRight($0.contents[key]) }
             let wrong = merge.participants.filter { !isRight($0.contents[key]) }
             guard !right.isEmpty, wrong.contains(where: { $0.contents[key] == winner }) else {
                 continue
             }
             if right.allSatisfy(\.isIncomplete),
-                wrong.contains(where: { $0.wasRolledBack && !$0.isIncomplete })
+                wrong.contains(where: { $0.rolledBackAt ?? -1 >= began && !$0.isIncomplete })
             {
                 return .lostRange
             }
@@ -99,18 +111,21 @@ final class MergeLog {
                 continue
             }
             let actual = won - (leads[won / millisecond] ?? 0)
-            if actual < lost
-                || lags.contains(where: { $0.shown <= lost && $0.actual >= max(actual, began) })
-            {
-                return .mergeByClocks
+            let changes = world.oracle.operations.filter {
+                $0.volume == id && $0.key == key && $0.ended >= began
             }
+            let writers = changes.flatMap(\.recordedOn) + right.map(\.disk)
+            let wasSlow = lags.contains {
+                writers.contains($0.disk) && $0.shown <= lost && $0.actual >= max(actual, began)
+            }
+            if actual < lost || wasSlow { return .mergeByClocks }
             // Either the older version was appended after the newer change, or that left no record.
-            let isRepeated = world.oracle.operations.contains {
-                $0.volume == id && $0.key == key && $0.began == began
-                    && ($0.isDelete || $0.restoration != nil)
+            let isRedated = actual >= began && openings[id, default: []].contains { $0[key] == won }
+            let isRepeated = changes.contains {
+                $0.began == began && ($0.isDelete || $0.restoration != nil)
                     && $0.recordedOn.isDisjoint(with: right.map(\.disk))
             }
-            guard actual >= began || isRepeated else { continue }
+            guard isRedated || isRepeated else { continue }
             if case .file(let number) = winner, world.oracle.operations[number].ended == 0 {
                 return .foreignFile
             }

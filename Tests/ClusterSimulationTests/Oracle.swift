@@ -144,7 +144,8 @@ final class History {
     var suspendedAt: Ticks = 0
     /// Replicas that may lack acknowledged changes by a fault, until they are reconciled.
     var rolledBack: Set<DirectoryID> = []
-    var lastRollback: Ticks = -1
+    /// When each replica last went back in time.
+    var rollbacks: [DirectoryID: Ticks] = [:]
     /// Whether a surplus member was removed without a reconfiguration, and none has followed yet.
     var hasLostSurplusMember = false
     /// Whether the key in the header of some record was damaged.
@@ -157,6 +158,8 @@ final class History {
     var pending = 0
 
     init(ttl: Ticks) { self.ttl = ttl }
+
+    var lastRollback: Ticks { rollbacks.values.max() ?? -1 }
 
     var isUnprotected: Bool { suspension != nil }
 

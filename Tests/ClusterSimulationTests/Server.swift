@@ -155,6 +155,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func serve(_ volume: Volume) {
         (volumes[volume.id], absences[volume.id], readings[volume.id]) = (volume, nil, nil)
         world.losses.noteFault(of: volume.id, on: machine)
+        world.merges.noteOpening(of: volume, on: self)
         world.touch(volume.id)
         statusChanged()
     }
@@ -361,7 +362,11 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         let owner = VolumeMove.Owner(didSwitch: { [self, id = volume.id] result in
             world.coverage.count("moves between disks")
             (volumes[id], readings[id]) = (try? result.get(), nil)
-            if volumes[id] == nil { absences[id] = .failed }
+            if let moved = volumes[id] {
+                world.merges.noteOpening(of: moved, on: self)
+            } else {
+                absences[id] = .failed
+            }
             world.touch(id)
             statusChanged()
         })

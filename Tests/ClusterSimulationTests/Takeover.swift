@@ -19,6 +19,8 @@ final class Takeover {
     /// The last acknowledged change of each key.
     private var acknowledged: [Operation] = []
     private var shards: [[UInt8]] = []
+    /// The range of each key's record in the data file.
+    private var records: [Range<Int>] = []
     /// The keys that a failed request may have deleted.
     private var attempted: Set<Int> = []
     /// What the first conversion has built.
@@ -93,7 +95,9 @@ final class Takeover {
             replication: .single, ttl: .none, preallocate: 0)
         defer { volume.release() }
         for file in acknowledged {
+            let start = volume.state.withLock { $0.end }
             volume.write(NeedleKey(file.key + 1), cookie: Oracle.cookie, file.content) { _ in }
+            records.append(Int(start)..<Int(volume.state.withLock { $0.end }))
         }
         let image = try VolumeImage(volume)
         return (image.data, image.index)
@@ -201,15 +205,28 @@ final class Takeover {
     private func excuse(for content: Content, insteadOf change: Operation) -> Excuse? {
         guard change.isDelete else {
             // Even a forced conversion has to record a file that it cannot read as lost.
-            let missing = Takeover.ratio.total - Set(usableFiles.map(\.id.number)).count
-            return content == .damaged && missing + 2 * faults >= Takeover.ratio.parity
-                ? .damagedShards : nil
+            return content == .damaged && isBeyondParity(change.key) ? .damagedShards : nil
         }
         let isKnown = usableFiles.contains { file in
             let journal = file.machine.disk.content(file.path.dropLast(2) + "j") ?? []
             return journal.firstRange(of: Takeover.journalEntry(change.key)) != nil
         }
         return isKnown ? nil : .lostJournal
+    }
+
+    /// Whether a part of a file's record is unreadable, and too little parity is left to restore it.
+    private func isBeyondParity(_ key: Int) -> Bool {
+        let (files, size) = (usableFiles, shards[0].count)
+        let present = Set(files.map(\.id.number))
+        return Dictionary(grouping: records[key]) { $0 / size }.contains { shard, offsets in
+            let damaged = files.filter { file in
+                let bytes = file.inode.content
+                return offsets.contains { bytes[$0 % size] != shards[file.id.number][$0 % size] }
+            }
+            // It takes two spare shards to locate each damaged one.
+            return present.count < Takeover.ratio.data + 2 * damaged.count
+                && (!present.contains(shard) || !damaged.isEmpty)
+        }
     }
 
     /// The shards that a conversion has to read: all, unless it is forced to do without some.

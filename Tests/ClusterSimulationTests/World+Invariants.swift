@@ -45,7 +45,7 @@ extension World {
                 machine.has(id) || history.row?[machine.directory] != nil
             else { continue }
             history.rolledBack.insert(machine.directory)
-            history.lastRollback = now
+            history.rollbacks[machine.directory] = now
             history.beforeRebuild[machine.number] = nil
         }
         touchAll()
