@@ -125,7 +125,7 @@ let package = Package(
             ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
-        library("Coordination/Cluster", ["Allocation", "Model", "ReplicaControl"]),
+        library("Coordination/Cluster", ["Allocation", "Model", "Platform", "ReplicaControl"]),
         library(
             "Coordination/Shards",
             [

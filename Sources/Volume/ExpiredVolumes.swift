@@ -6,6 +6,9 @@ import Synchronization
 
 /// Deletes volumes whose TTL has run out, and remembers them so that the master does not consider them lost.
 final class ExpiredVolumes: Sendable {
+    /// How long heartbeats report a deleted volume as expired, in seconds.
+    private static let reportedSeconds: UInt64 = 3600
+
     private let store: VolumeStore
     private let directories: Directories
     private let logger: Logger
@@ -25,7 +28,7 @@ final class ExpiredVolumes: Sendable {
     /// report as expired.
     func recentlyDeleted(now: UInt64) -> [VolumeID] {
         deletedAt.withLock { times in
-            times = times.filter { now < $0.value + Expiry.reportedSeconds }
+            times = times.filter { now < $0.value + Self.reportedSeconds }
             return Array(times.keys)
         }
     }
@@ -37,14 +40,14 @@ final class ExpiredVolumes: Sendable {
         let due = deletions.withLock { deletions in
             for id in feed.take() {
                 deletions.set(
-                    id, to: store.volume(id).flatMap { Expiry.deletionTime(of: $0.info, plain) })
+                    id, to: store.volume(id)?.info.expiry?.deletionTime(plain))
             }
             return deletions.due(at: now.seconds)
         }
         for id in due {
             guard let open = store.volume(id) else { continue }
             let (volume, queues) = (open.info, directories[open])
-            guard Expiry.isDeletable(volume, now: now), queues.stall == nil else { continue }
+            guard volume.expiry?.isDeletable(now) == true, queues.stall == nil else { continue }
             await unlessStalled([queues]) {
                 await self.deleteExpired(volume, on: queues.admin, now: now.seconds)
             }

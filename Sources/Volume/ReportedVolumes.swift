@@ -58,7 +58,7 @@ struct ReportedVolumes {
                 damaged.insert(id)
             }
             let info = volume.info
-            if Expiry.isOver(info, now: now) {
+            if info.expiry?.isOver(now) == true {
                 (absences[id], expired[id]) = (.expired, volume.directory)
             } else if let status = host.status(of: volume) {
                 return list(volume, info, status)
@@ -82,7 +82,7 @@ struct ReportedVolumes {
         entry.info.maxKey = key ?? 0
         replicas[info.id] = entry
         let times: [UInt64?] = [
-            Expiry.time(of: info, updatedAt), volume.nextExpiry(after: updatedAt),
+            info.expiry?.time(updatedAt), volume.nextExpiry(after: updatedAt),
             status.isScrubOverdue ? nil : volume.scrubDeadline,
             key == nil || status.hints > 0 ? 0 : nil,
         ]

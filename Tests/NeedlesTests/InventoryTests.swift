@@ -68,7 +68,7 @@ import Testing
         #expect(store.missingVolumeProblems[paths[0]]?.hasSuffix("remove \(list)") == true)
         if case .outOfReach = store.lookup(id) {} else { Issue.record("volume \(id) is unknown") }
         try PosixDisk().remove(list)
-        store.inventory?.update(store.table, ids: store.directoryIDs)
+        store.inventory?.update(store.table, ids: store.directoryIDs, now: store.clock.time)
         #expect(store.missingVolumes.isEmpty)
         store.close()
         let last = try open()

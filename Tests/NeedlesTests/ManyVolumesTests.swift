@@ -41,7 +41,7 @@ import Testing
             }
             let walked = DirectoryUsage(store.table, store.configuration).totals(fullSize: full)
             try #require(store.space.usage.totals(fullSize: full) == walked, "step \(step)")
-            store.inventory?.update(store.table, ids: store.directoryIDs)
+            store.inventory?.update(store.table, ids: store.directoryIDs, now: store.clock.time)
             let text = try PosixDisk().readFile("\(paths[0])/\(Inventory.name)", limit: 1 << 20)
             let records = DirectoryRecord.parse(text)
             let slots = store.table.state.withLock { $0.slots.all }

@@ -232,8 +232,8 @@ import ReplicaControl
         let volume = VolumeInfo(
             id: 1, ttl: TimeToLive(minutes: 3), size: 100, modifiedAtSecond: 1_000_000)
         let steps = [TrustedTime.Step(end: 2_000_000, seconds: 500_000)]
-        #expect(!Expiry.isOver(volume, now: TrustedTime(seconds: 1_500_180, steps: steps)))
-        #expect(Expiry.isOver(volume, now: TrustedTime(seconds: 1_500_181, steps: steps)))
+        #expect(volume.expiry?.isOver(TrustedTime(seconds: 1_500_180, steps: steps)) == false)
+        #expect(volume.expiry?.isOver(TrustedTime(seconds: 1_500_181, steps: steps)) == true)
     }
 
     @Test func expiryCountsFromTheLastWrite() {
@@ -241,15 +241,15 @@ import ReplicaControl
             VolumeInfo(
                 id: 1, ttl: TimeToLive(minutes: minutes), size: size, modifiedAtSecond: 1_000_000)
         }
-        #expect(!Expiry.isOver(volume(ttl: 3), now: TrustedTime(seconds: 1_000_180)))
-        #expect(Expiry.isOver(volume(ttl: 3), now: TrustedTime(seconds: 1_000_181)))
-        #expect(!Expiry.isDeletable(volume(ttl: 3), now: TrustedTime(seconds: 1_000_198)))
-        #expect(Expiry.isDeletable(volume(ttl: 3), now: TrustedTime(seconds: 1_000_199)))
+        #expect(volume(ttl: 3).expiry?.isOver(TrustedTime(seconds: 1_000_180)) == false)
+        #expect(volume(ttl: 3).expiry?.isOver(TrustedTime(seconds: 1_000_181)) == true)
+        #expect(volume(ttl: 3).expiry?.isDeletable(TrustedTime(seconds: 1_000_198)) == false)
+        #expect(volume(ttl: 3).expiry?.isDeletable(TrustedTime(seconds: 1_000_199)) == true)
         // Ten minutes at most: a day would give 144.
-        #expect(!Expiry.isDeletable(volume(ttl: 1440), now: TrustedTime(seconds: 1_087_000)))
-        #expect(Expiry.isDeletable(volume(ttl: 1440), now: TrustedTime(seconds: 1_087_001)))
-        #expect(!Expiry.isOver(volume(ttl: 3, size: 8), now: TrustedTime(seconds: 2_000_000)))
-        #expect(!Expiry.isOver(volume(ttl: 0), now: TrustedTime(seconds: 2_000_000)))
+        #expect(volume(ttl: 1440).expiry?.isDeletable(TrustedTime(seconds: 1_087_000)) == false)
+        #expect(volume(ttl: 1440).expiry?.isDeletable(TrustedTime(seconds: 1_087_001)) == true)
+        #expect(volume(ttl: 3, size: 8).expiry == nil)
+        #expect(volume(ttl: 0).expiry == nil)
     }
 }
 

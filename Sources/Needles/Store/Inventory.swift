@@ -89,7 +89,7 @@ final class Inventory: Sendable {
     /// Loads the known missing volumes at startup, and detects newly missing ones.
     ///
     /// `ids` has the id of each directory, empty for one that cannot be used.
-    func begin(_ table: VolumeStore.Table, ids: [String]) {
+    func begin(_ table: VolumeStore.Table, ids: [String], now: TrustedTime) {
         state.withLock { state in
             for (number, directory) in configuration.directories.enumerated()
             where !ids[number].isEmpty {
@@ -110,11 +110,13 @@ final class Inventory: Sendable {
                 if let earlier { compare(earlier, with: number, ids: ids, table, &state) }
             }
         }
-        recall(configuration.recalledDirectories, table, ids: ids)
+        recall(configuration.recalledDirectories, table, ids: ids, now: now)
     }
 
     /// Detects replaced directories, given the ids and volume lists that the master remembers.
-    func recall(_ records: [DirectoryRecord], _ table: VolumeStore.Table, ids: [String]) {
+    func recall(
+        _ records: [DirectoryRecord], _ table: VolumeStore.Table, ids: [String], now: TrustedTime
+    ) {
         state.withLock { state in
             for record in records.sorted(by: { $0.time > $1.time }) {
                 let number = configuration.directories.firstIndex { $0.path == record.path }
@@ -122,7 +124,7 @@ final class Inventory: Sendable {
                 compare(record, with: number, ids: ids, table, &state)
             }
         }
-        update(table, ids: ids)
+        update(table, ids: ids, now: now)
     }
 
     /// Marks the volumes of the directory `earlier` as missing if that directory has disappeared.
@@ -165,11 +167,11 @@ final class Inventory: Sendable {
     /// Saves the inventory, and forgets missing volumes that are back, expired or accepted as lost.
     ///
     /// Blocks. The next call retries failed writes.
-    func update(_ table: VolumeStore.Table, ids: [String]) {
+    func update(_ table: VolumeStore.Table, ids: [String], now: TrustedTime) {
         isStale.store(false, ordering: .relaxed)
         let ids = ids.enumerated().map { table.failure(of: $0) == nil ? $1 : "" }
         let isChanged = state.withLock { state in
-            let isChanged = prune(table, &state)
+            let isChanged = prune(table, &state, now: now)
             let missing = table.state.withLock { $0.missing }
             // Save the missing lists first. The inventory notes a loss as already reported, so a
             // crash after saving only the inventory would hide the loss.
@@ -188,7 +190,7 @@ final class Inventory: Sendable {
         if isChanged { table.changed() }
     }
 
-    private func prune(_ table: VolumeStore.Table, _ state: inout State) -> Bool {
+    private func prune(_ table: VolumeStore.Table, _ state: inout State, now: TrustedTime) -> Bool {
         var accepted: Set<VolumeID> = []
         for (number, volumes) in state.listed {
             let directory = configuration.directories[number].path
@@ -201,12 +203,11 @@ final class Inventory: Sendable {
             accepted.formUnion(volumes)
             state.listed[number] = nil
         }
-        let now = WallClock.seconds
         return table.state.withLock { store in
             let gone = store.missing.filter { id, missing in
                 if case .open? = store.slots[id] { return true }
-                let ttl = missing.volume.ttlSeconds
-                return accepted.contains(id) || ttl > 0 && missing.since + ttl < now
+                let expiry = VolumeExpiry(ttl: missing.volume.ttlSeconds, lastWrite: missing.since)
+                return accepted.contains(id) || expiry?.isOver(now) == true
             }
             for id in gone.keys { store.missing[id] = nil }
             return !gone.isEmpty
@@ -351,7 +352,7 @@ extension VolumeStore {
     /// Use this when the master's response arrives after startup. Blocks.
     package func recall(_ records: [DirectoryRecord]) {
         guard !table.state.withLock({ $0.isClosed }) else { return }
-        inventory?.recall(records, table, ids: directoryIDs)
+        inventory?.recall(records, table, ids: directoryIDs, now: clock.time)
         changed()
     }
 }

@@ -221,7 +221,7 @@ public final class VolumeStore: Sendable {
     private func beginInventory() {
         guard let inventory else { return }
         onChange { inventory.isStale.store(true, ordering: .relaxed) }
-        inventory.begin(table, ids: directoryIDs)
+        inventory.begin(table, ids: directoryIDs, now: clock.time)
         for (path, problem) in missingVolumeProblems.sorted(by: { $0.key < $1.key }) {
             table.state.withLock { $0.report.insert("\(path): \(problem)", at: 1) }
             logger.error("\(path): \(problem)")
@@ -297,7 +297,7 @@ public final class VolumeStore: Sendable {
         _ = finish(across: all) { [self] in
             opener.shutdown()
             recorder.shutdown()
-            inventory?.update(table, ids: directoryIDs)
+            inventory?.update(table, ids: directoryIDs, now: clock.time)
         }
         let finished = finish(in: all) { [self] number in
             workers[number].ticker.shutdown()

@@ -1,11 +1,12 @@
 internal import Allocation
 package import Model
+internal import Platform
 package import ReplicaControl
 
 /// The health issues of one volume: how its reported replicas differ from the catalog.
 package struct VolumeHealth: Sendable {
     /// How many seconds apart a volume's replicas may expire and still count as expiring together.
-    private static let expirySlack: Int64 = 60
+    private static let expirySlack: UInt64 = 60
 
     package let set: ReplicaSet
     package let note: VolumeSchedulingState?
@@ -96,10 +97,10 @@ package struct VolumeHealth: Sendable {
         guard !set.row.ttl.isNone, case let missing = set.missing, !missing.isEmpty,
             missing.allSatisfy({ $0.absence == .expired })
         else { return false }
-        let lastChange =
-            Int64(clamping: conditions.wallSeconds) + VolumeHealth.expirySlack
-            - Int64(clamping: set.row.ttl.seconds)
-        return set.members.allSatisfy { $0.info.modifiedAtSecond <= lastChange }
+        return set.members.allSatisfy {
+            VolumeExpiry(ttl: set.row.ttl.seconds, lastWrite: $0.info.modifiedAtSecond)?
+                .isExpected(by: conditions.wallSeconds + VolumeHealth.expirySlack) == true
+        }
     }
 
     private mutating func checkMembership() {

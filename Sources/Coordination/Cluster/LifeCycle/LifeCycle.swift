@@ -1,5 +1,6 @@
 internal import Allocation
 internal import Model
+internal import Platform
 internal import ReplicaControl
 
 /// Decides what a volume is due for by its age: a move to another disk type, and then an encoding.
@@ -85,7 +86,7 @@ struct LifeCycle<Map: ClusterMap> {
             return files >= fileCount && conditions.now - since >= .seconds(seconds)
         }
         let now =
-            Int64(clamping: conditions.wallSeconds) - Int64(clamping: conditions.untrustedSeconds)
+            Int64(clamping: conditions.trustedTime.seconds)
         let decodedAt = Int64(clamping: set.row.encodings.decodedAt ?? 0)
         return set.members.map(\.info.modifiedAtSecond).reduce(decodedAt, max) <= now
             - Int64(clamping: seconds)

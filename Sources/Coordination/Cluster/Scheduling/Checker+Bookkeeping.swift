@@ -1,5 +1,6 @@
 internal import Allocation
 internal import Model
+internal import Platform
 internal import ReplicaControl
 
 /// Catalog updates that follow directly from heartbeats and timers, without contacting a replica.
@@ -221,8 +222,8 @@ extension Checker {
             guard let seen = map.catalog.directories[member.directory]?.lastSeen, seen > 0 else {
                 return false
             }
-            let conditions = planner.conditions
-            return conditions.wallSeconds > seen + set.row.ttl.seconds + conditions.untrustedSeconds
+            let expiry = VolumeExpiry(ttl: set.row.ttl.seconds, lastWrite: seen)
+            return expiry?.isOver(planner.conditions.trustedTime) == true
         }
     }
 

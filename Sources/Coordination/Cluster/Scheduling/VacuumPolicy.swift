@@ -1,5 +1,6 @@
 internal import Allocation
 internal import Model
+internal import Platform
 internal import ReplicaControl
 
 /// Decides at which share of garbage the periodic vacuum compacts a volume.
@@ -34,9 +35,10 @@ struct VacuumPolicy<Map: ClusterMap> {
     /// Returns whether the whole volume expires within the time for which it took files.
     private func expiresSoon(_ set: ReplicaSet) -> Bool {
         guard let window = Intake.window(ttl: set.row.ttl, diskType: "", under: nil),
-            let newest = set.members.map(\.info.modifiedAtSecond).max()
+            let newest = set.members.map(\.info.modifiedAtSecond).max(),
+            let expiry = VolumeExpiry(ttl: set.row.ttl.seconds, lastWrite: newest)
         else { return false }
-        return UInt64(clamping: newest) + set.row.ttl.seconds <= conditions.wallSeconds + window
+        return expiry.isExpected(by: conditions.wallSeconds + window)
     }
 }
 

@@ -1,5 +1,6 @@
 internal import Allocation
 package import Model
+internal import Platform
 internal import ReplicaControl
 
 package struct SchedulerSettings: Sendable {
@@ -37,6 +38,9 @@ package struct Conditions: Sendable {
     package var wallSeconds: UInt64
     /// How much of ``wallSeconds`` is in doubt, and must not count towards a volume's age.
     package var untrustedSeconds: UInt64 = 0
+    var trustedTime: TrustedTime {
+        TrustedTime(seconds: wallSeconds - min(wallSeconds, untrustedSeconds))
+    }
     /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false
     /// Whether many heartbeats are queued, in which case checks slow down to give them priority.
