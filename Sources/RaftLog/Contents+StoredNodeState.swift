@@ -26,10 +26,10 @@ extension Contents {
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> ClusterIdentity? {
         guard let cluster = try fields(.clusterID, count: 16...16, txn, &refuse) else { return nil }
-        let epoch = try fields(.epoch, count: 8...8, txn, &refuse)
+        let recoveryNumber = try fields(.recoveryNumber, count: 8...8, txn, &refuse)
         return ClusterIdentity(
             cluster: ClusterID(high: cluster.number(at: 0), low: cluster.number(at: 8)),
-            epoch: epoch?.number(at: 0) ?? 0)
+            recoveryNumber: recoveryNumber?.number(at: 0) ?? 0)
     }
 
     func putNodeState(
@@ -41,9 +41,9 @@ extension Contents {
         cluster.append(number: identity.cluster.high)
         cluster.append(number: identity.cluster.low)
         try put(.clusterID, cluster, txn)
-        var epoch: [UInt8] = []
-        epoch.append(number: identity.epoch)
-        try put(.epoch, epoch, txn)
+        var recoveryNumber: [UInt8] = []
+        recoveryNumber.append(number: identity.recoveryNumber)
+        try put(.recoveryNumber, recoveryNumber, txn)
     }
 
     func damage(_ record: String, _ expected: String, _ found: String) -> RaftLogError {
@@ -104,12 +104,13 @@ extension Contents {
             if let index = nodeState.removedAt {
                 throw refuse("this node was removed from its cluster at entry \(index)")
             }
-            if own.epoch == identity.epoch { return nodeState }
-            guard nodeState.phase == .joining, own.epoch < identity.epoch,
+            if own.recoveryNumber == identity.recoveryNumber { return nodeState }
+            guard nodeState.phase == .joining, own.recoveryNumber < identity.recoveryNumber,
                 try last(txn.reading, &refuse).index == 0
             else {
                 throw refuse(
-                    "this node is in epoch \(own.epoch) of its cluster, not \(identity.epoch)")
+                    "this node is in epoch \(own.recoveryNumber) of its cluster, not \(identity.recoveryNumber)"
+                )
             }
         }
         let joining = StoredNodeState(phase: .joining, identity: identity)

@@ -187,7 +187,7 @@ extension Contents {
     /// Returns why a snapshot or entry with `identity` does not belong in this node's log, or `nil`
     /// if it does.
     ///
-    /// It must have the node's cluster id, and no higher recovery epoch than the node.
+    /// It must have the node's cluster id, and no higher recovery number than the node.
     static func rejectionReason(to identity: ClusterIdentity, in nodeState: StoredNodeState)
         -> String?
     {
@@ -195,8 +195,8 @@ extension Contents {
             return "cluster \(identity.cluster), none chosen"
         }
         guard identity.cluster == own.cluster else { return "cluster \(identity.cluster)" }
-        guard identity.epoch <= own.epoch else {
-            return "epoch \(identity.epoch), this node is of epoch \(own.epoch)"
+        guard identity.recoveryNumber <= own.recoveryNumber else {
+            return "epoch \(identity.recoveryNumber), this node is of epoch \(own.recoveryNumber)"
         }
         return nil
     }

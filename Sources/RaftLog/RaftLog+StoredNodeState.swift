@@ -36,8 +36,8 @@ extension RaftLog {
     /// Records that the node is joining an existing cluster.
     ///
     /// The call does nothing if the node already has this identity. It throws if the node was
-    /// removed or has another cluster id or recovery epoch, except that a joining node with an
-    /// empty log may move to a higher epoch.
+    /// removed or has another cluster id or recovery number, except that a joining node with an
+    /// empty log may move to a higher recovery number.
     public func markJoining(_ identity: ClusterIdentity) throws(RaftLogError) {
         let contents = contents
         try change { (txn, refuse) throws(LMDBError) in

@@ -20,7 +20,8 @@ import Platform
 ///
 /// - `version` (4) and `node_id` (8).
 /// - `phase`: bootstrap `Phase` 1, index of the entry that removed this node 8.
-/// - `cluster_id` (16) and the recovery `epoch` (8), both absent until the node has a cluster.
+/// - `cluster_id` (16) and the recovery number `epoch` (8), both absent until the node has a
+///   cluster.
 /// - `hard_state`: term 8, vote 8, commit 8.
 /// - `first_index`: index 8, then term 8 and crc 4 of the preceding entry.
 /// - `advertise`: version 8, date 8, source 1, address.
@@ -39,7 +40,8 @@ enum Schema {
 
     /// The keys of the `meta` table.
     enum Meta: String, CaseIterable {
-        case version, nodeID = "node_id", clusterID = "cluster_id", epoch, phase
+        case version, nodeID = "node_id", clusterID = "cluster_id"
+        case recoveryNumber = "epoch", phase
         case hardState = "hard_state", firstIndex = "first_index", advertise
     }
 

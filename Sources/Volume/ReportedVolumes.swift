@@ -38,7 +38,7 @@ struct ReportedVolumes {
     mutating func update(now: TrustedTime) -> Int {
         var ids = feed.take().union(deadlines.due(at: now.seconds)).union(hintLog.volumesWithHints)
         // A clock that is set back undoes the deadlines that have passed, and a step moves them.
-        if now.seconds < updatedAt.seconds || now.steps != updatedAt.steps {
+        if now.seconds < updatedAt.seconds || now.corrections != updatedAt.corrections {
             ids.formUnion(store.volumes.map(\.id))
         }
         updatedAt = now

@@ -144,12 +144,12 @@ extension Volume {
         guard let (generation, entry) = try? locate(key),
             let state = (try? summarizedEntry(key)).flatMap({ KeyState(key, $0) })
         else { return nil }
-        let stamp = originalTimes.time(of: state)
+        let appendTime = originalTimes.time(of: state)
         if entry.isDeleted, let row = try? generation.data.thin?.table.row(key),
-            stamp == row.summary.stamp + 1
+            appendTime == row.summary.appendTime + 1
         {
             return nil
         }
-        return Ticks(stamp / 1000) - World.origin
+        return Ticks(appendTime / 1000) - World.origin
     }
 }

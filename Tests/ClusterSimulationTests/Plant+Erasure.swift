@@ -35,7 +35,7 @@ extension World {
 
     func planted(_ operation: ShardOperation, at server: Server) -> ShardOperation {
         guard plant == .shardToken, case .remove(let id, _) = operation else { return operation }
-        return .remove(id, token: server.shards?.shards[id]?.token ?? 0)
+        return .remove(id, nonce: server.shards?.shards[id]?.nonce ?? 0)
     }
 
     func planted(_ status: ShardStatus) -> ShardStatus {

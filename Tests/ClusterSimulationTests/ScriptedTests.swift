@@ -157,11 +157,11 @@ import Testing
     @Test func aSingleReplicaWithAGapServesNothingOutdatedUntilThatIsAccepted() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(0, on: [0])
-            // Without a full seal nothing shows that a key is damaged.
-            let isSealedOverwrite = { (_: Volume.Generation, entry: IndexEntry) in
+            // Without a full metadata CRC nothing shows that a key is damaged.
+            let isOverwriteWithMetaCRC = { (_: Volume.Generation, entry: IndexEntry) in
                 entry.offset > 8 && Record.padding(size: entry.size, version: 3) >= 4
             }
-            while try world.volume(id, on: 0).locate(1).map(isSealedOverwrite) != true {
+            while try world.volume(id, on: 0).locate(1).map(isOverwriteWithMetaCRC) != true {
                 try world.put(0, in: id, on: 0)
             }
             guard let (generation, entry) = try world.volume(id, on: 0).locate(1),

@@ -311,7 +311,8 @@ extension World {
             !generation.data.isInBase(entry),
             let file = (generation.data.thin?.local ?? generation.data.file) as? SimulatedFile
         else { return false }
-        // Without a full seal nothing shows a changed cookie or key, which is a stated limit.
+        // Without a full metadata CRC nothing shows a changed cookie or key, which is a stated
+        // limit.
         let padding =
             Int(generation.data.length(size: entry.size)) - RecordHeader.length - Int(entry.size)
             - Record.footerLength(generation.data.version)

@@ -153,7 +153,8 @@ extension World {
 
     /// Whether an unreadable record is indexed under a key that no client has written.
     ///
-    /// A seal restores one changed byte. With more, a rebuilt index has only the key that the header shows.
+    /// A metadata CRC restores one changed byte. With more, a rebuilt index has only the key that
+    /// the header shows.
     private func hasGarbledRecord(_ id: VolumeID, on machine: Machine) -> Bool {
         guard let volume = machine.server?.volumes[id] else { return false }
         return volume.damagedKeys.contains { key in

@@ -74,7 +74,7 @@ extension World {
             else { continue }
             server.after(pick(1...3000) * millisecond) {
                 try? volume.reconcile([
-                    .write(key, cookie: Oracle.cookie, content: content, stamp: 0)
+                    .write(key, cookie: Oracle.cookie, content: content, appendTime: 0)
                 ])
                 self.touch(volume.id)
             }

@@ -99,7 +99,7 @@ import Testing
         let old = try all[0].verify(0)
         _ = try all[5].host.perform(all.rebuild([0], to: 5))
         #expect(all[5].host.counters.reconstructedBytes == 0)
-        _ = try all[0].host.perform(.remove(old.id, token: old.token))
+        _ = try all[0].host.perform(.remove(old.id, nonce: old.nonce))
         for _ in 0..<2 {
             #expect(base.outcome == "right" && all[6].host.counters.reconstructedBytes == 32)
             all.seconds += 1

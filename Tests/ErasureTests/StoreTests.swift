@@ -17,7 +17,7 @@ import Testing
     init() throws { all = try Holders() }
 
     private func remove(_ status: ShardStatus) throws {
-        _ = try server.host.perform(.remove(status.id, token: status.token))
+        _ = try server.host.perform(.remove(status.id, nonce: status.nonce))
     }
 
     private func scrub(after seconds: UInt64) {
@@ -48,7 +48,7 @@ import Testing
         let (host, old) = (server.host, try server.verify(5))
         expectError(.failed, "during its check") {
             try host.perform(.verify(old.id)) { _ in
-                _ = try? host.perform(.remove(old.id, token: old.token))
+                _ = try? host.perform(.remove(old.id, nonce: old.nonce))
             }
         }
     }

@@ -34,7 +34,7 @@ import Testing
         let cluster = try await ManagedCluster("a", "a", replication: "001")
         let recovered = cluster.masters.afterCrash()
         cluster.masters.elect(nil)
-        recovered.alter(isAnnounced: false) { $0.epoch = 1 }
+        recovered.alter(isAnnounced: false) { $0.recoveryNumber = 1 }
         let core = try await makeCore(state: recovered)
         #expect(core.topology.catalog.authority == core.consensus.raftStatus.authority)
         #expect(core.topology.catalog[3]?.stage == .adopting)

@@ -77,7 +77,7 @@ import WireMessages
     private func change(_ report: inout ServerReport, _ random: inout Seed) {
         let id = VolumeID(random.next() % 12 + 1)
         var shard = Encoding.sample(random.next() % 2 + 1).shard(Int(random.next() % 2), of: id + 4)
-        (shard.token, shard.isDamaged) = (random.next(), random.next() % 2 == 0)
+        (shard.nonce, shard.isDamaged) = (random.next(), random.next() % 2 == 0)
         report.shards[shard.id] = random.next() % 3 == 0 ? shard : nil
         var replica =
             report.replicas[id]

@@ -17,11 +17,11 @@ import Testing
         var epochs: [UInt64] = []
         for _ in 0..<4 {
             identity = try #require(identity.next(mark: 7))
-            epochs.append(identity.epoch)
+            epochs.append(identity.recoveryNumber)
         }
-        for epoch in epochs + [1 << 63] {
+        for recoveryNumber in epochs + [1 << 63] {
             var state = MasterState()
-            for command in RescueMargins.adoption(epoch: epoch) {
+            for command in RescueMargins.adoption(recoveryNumber: recoveryNumber) {
                 let result = state.apply(try MasterCommand(decoding: command))
                 if case .refused(let reason) = result { Issue.record("\(reason)") }
             }

@@ -24,7 +24,7 @@ extension Encoding {
     func shard(_ number: Int, of volume: VolumeID = 3) -> ShardStatus {
         var status = ShardStatus(ShardID(volume: volume, encoding: id, number: number))
         (status.collection, status.ratio, status.size) = ("c", ratio, shardSize)
-        (status.checksum, status.token) = (checksums[number], 1)
+        (status.checksum, status.nonce) = (checksums[number], 1)
         return status
     }
 }

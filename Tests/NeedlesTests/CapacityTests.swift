@@ -103,7 +103,7 @@ import Testing
         var stored: NeedleKey = 0
         while store.directoryStatuses[0].problem == nil {
             let writes = (stored + 1...stored + 50).map {
-                ReconciledChange.write($0, cookie: 1, content: content, stamp: 0)
+                ReconciledChange.write($0, cookie: 1, content: content, appendTime: 0)
             }
             for volume in volumes { try volume.reconcile(writes) }
             stored += 50

@@ -27,7 +27,7 @@ import Testing
                 case .record(let record): "\(record.header.id)"
                 case .damage(let damage):
                     switch damage.kind {
-                    case .record(let record): "sealed \(record.sealedFrame?.header.id ?? 0)"
+                    case .record(let record): "sealed \(record.verifiedFrame?.header.id ?? 0)"
                     case .gap:
                         "unknown before \(written.first { $0.offset == damage.range.upperBound }?.header.id ?? 0)"
                     case .torn: "torn"

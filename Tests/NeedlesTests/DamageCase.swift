@@ -22,7 +22,8 @@ final class DamageCase {
         /// It is the newest record of its key.
         let isNewest: Bool
         let isLast: Bool
-        /// Header fields were changed, and the record has no room for a full seal; with the key that it has now.
+        /// Header fields were changed, and the record has no room for a full metadata CRC; with the
+        /// key that it has now.
         let unsealedKey: NeedleKey?
     }
 
@@ -42,8 +43,8 @@ final class DamageCase {
     private var excepted: Set<NeedleKey> = []
     /// The damaged records, until a compaction or a copy has written down what the index knew of them.
     private var hits: [Hit] = []
-    /// Keys that a record without a full seal in the data file had or has.
-    private var unsealed: Set<NeedleKey> = []
+    /// Keys that a record without a full metadata CRC in the data file had or has.
+    private var unverified: Set<NeedleKey> = []
     private var isZeroed = false
     private var mustReportGap = false
     /// The damaged files' records as an intact replica has them.
@@ -54,7 +55,7 @@ final class DamageCase {
     init(seed: UInt64, pool: ByteBuffer, isThin: Bool) throws {
         bases = isThin ? MemoryBases() : nil
         let ticks = Counter()
-        // seals depend on append times, so these are part of what the seed repeats
+        // metadata CRCs depend on append times, so these are part of what the seed repeats
         clock = { 1_700_000_000_123_456_789 + seed % 1_000_003 + UInt64(ticks.next()) * 1_000_033 }
         random = Seed(value: seed)
         self.pool = pool
@@ -219,7 +220,7 @@ final class DamageCase {
         log.append(
             "  hits \(key) at \(record.offset)..<\(record.end), size \(record.header.size), "
                 + "newest \(isNewest), short seal \(isShort), data intact \(isDataSame)")
-        if let unsealedKey { unsealed.formUnion([key, unsealedKey]) }
+        if let unsealedKey { unverified.formUnion([key, unsealedKey]) }
         let isSameCookie = RecordHeader(after, at: 0)?.cookie == record.header.cookie
         // A write is checked against the cookie of a deleted file's record too.
         if unsealedKey != nil, !isSameCookie, files[key] == nil { excepted.insert(key) }
@@ -240,7 +241,7 @@ final class DamageCase {
         volume = try bench.open().volume
         let hasGap = volume.inheritedGaps.bytes > 0
         if losingIndex {
-            excepted.formUnion(unsealed)
+            excepted.formUnion(unverified)
             mustReportGap = false
         }
         // only the data file can tell what these records were

@@ -20,7 +20,8 @@ import Testing
     }()
 
     @Test(arguments: [
-        // A copy lacked the tombstone of a file with a broken seal, which a rebuild brought back.
+        // A copy lacked the tombstone of a file with a broken metadata CRC, which a rebuild brought
+        // back.
         (182_832_486_972_220, false),
         // The lost cookie of a damaged and deleted file in the base blocked its key.
         (174_805_590_172_771, true),

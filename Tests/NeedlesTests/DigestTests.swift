@@ -67,7 +67,7 @@ import Testing
         defer { for volume in volumes { volume.close() } }
         for volume in volumes {
             for key in NeedleKey(1)...24 {
-                // every width of the seal, also for large files
+                // every width of the metadata CRC, also for large files
                 let size = [0, 10, 70_000][Int(key) % 3] + (key % 3 == 0 ? 0 : Int(key) / 3)
                 var content = NeedleContent(seed: key, size: size)
                 content.name = key % 2 == 0 ? "8 bytes." : String(repeating: "n", count: 256)
@@ -83,7 +83,7 @@ import Testing
         #expect(volumes[0].digest?.sum == volumes[1].digest?.sum)
         let states = try volumes.map { try $0.allKeyStates() }
         #expect(states[0] == states[1])
-        #expect(states[1][3].isDeleted && states[1][3].stamp > states[1][23].stamp)
+        #expect(states[1][3].isDeleted && states[1][3].appendTime > states[1][23].appendTime)
     }
 
     @Test func writesGoOnDuringThePass() throws {
@@ -94,7 +94,7 @@ import Testing
         var model: [NeedleKey: UInt64] = [:]
         let old = NeedleContent(seed: 0, size: 8)
         let keys = NeedleKey(1)...9000
-        try volume.reconcile(keys.map { .write($0, cookie: 0xc0ffee, content: old, stamp: 0) })
+        try volume.reconcile(keys.map { .write($0, cookie: 0xc0ffee, content: old, appendTime: 0) })
         for key in keys { model[key] = old.fingerprint(at: key) }
         try volume.checkpoint()
         let done = Completion<Result<Void, NeedleError>>()
@@ -152,7 +152,7 @@ import Testing
         volume.abandonWithoutClosing()
         volume = try bench.open().volume
         #expect(try volume.hasFingerprints(model) && volume.readsAsDamaged(5))
-        #expect(try volume.allKeyStates().allSatisfy { $0.stamp == 0 })
+        #expect(try volume.allKeyStates().allSatisfy { $0.appendTime == 0 })
     }
 
     @Test func aRecoveryThatStoredEntriesAheadOfTheCheckpointCountsThemOnce() throws {
@@ -239,7 +239,7 @@ import Testing
         #expect(volume.damagedKeys == [1, 2])
     }
 
-    @Test func onlyASealTellsTheFingerprintOfADamagedRecord() throws {
+    @Test func onlyAMetaCRCTellsTheFingerprintOfADamagedRecord() throws {
         let bench = Bench()
         let volume = try bench.create()
         defer { volume.close() }
@@ -333,7 +333,8 @@ private struct DigestRun {
                 changes.append(.delete(key))
                 model[key] = nil
             case 1: changes.append(.lost(key, fingerprint: content.fingerprint(at: key)))
-            default: changes.append(.write(key, cookie: 0xc0ffee, content: content, stamp: 1 << 60))
+            default:
+                changes.append(.write(key, cookie: 0xc0ffee, content: content, appendTime: 1 << 60))
             }
         }
         try volume.reconcile(changes)

@@ -96,7 +96,7 @@ import Testing
         let (written, state) = (volume.info.modifiedAtSecond, try volume.keyState(1))
         wait(1000)
         let copy = ReconciledChange.write(
-            1, cookie: 0xc0ffee, content: NeedleContent(seed: 1), stamp: 0)
+            1, cookie: 0xc0ffee, content: NeedleContent(seed: 1), appendTime: 0)
         #expect(try volume.replaceDamaged([(copy, try #require(state))]) == 1)
         #expect(volume.info.modifiedAtSecond == written)
         try vacuum()

@@ -7,7 +7,7 @@ import Testing
 /// Damage that resembles a torn write or a valid file is not passed over, by recovery or by the offline tools.
 @Suite struct HiddenDamageTests {
     private static let old = pattern(1, 42)
-    /// Content with sectors of zeros, as in a tar file; its record has a full seal.
+    /// Content with sectors of zeros, as in a tar file; its record has a full metadata CRC.
     private static let sparse =
         pattern(2, 1000) + [UInt8](repeating: 0, count: 1602) + [1]
         + [UInt8](repeating: 0, count: 1199)

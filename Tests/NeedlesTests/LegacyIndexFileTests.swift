@@ -80,12 +80,13 @@ import Testing
             try files(scratch, indexes: indexes, width: width).keys.sorted() == [1, 3, 4, 5, 6, 7])
     }
 
-    /// The record that the first release made of an empty file: only its seal tells it from a delete.
+    /// The record that the first release made of an empty file: only its metadata CRC tells it from
+    /// a delete.
     private func earlierEmptyFile(_ key: NeedleKey) -> [UInt8] {
         var record = ByteBuffer()
         record.writeMultipleIntegers(UInt32(7), key, UInt32(0), UInt32(0), WallClock.nanoseconds)
         let crc = CRC32C.checksum(record.readableBytesSpan)
-        record.writeInteger(Record.seal(crc: crc, isDelete: false, room: 4))
+        record.writeInteger(Record.metaCRC(crc: crc, isDelete: false, room: 4))
         return Array(record.readableBytesView)
     }
 

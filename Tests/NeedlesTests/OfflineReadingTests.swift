@@ -73,7 +73,7 @@ private struct ClosedVolume {
     @Test func `a rebuild keeps the fingerprints that reveal a damaged cookie`() throws {
         let bench = Bench()
         let written = try bench.createReplicated()
-        // Eight consecutive sizes have every length of the seal.
+        // Eight consecutive sizes have every length of the metadata CRC.
         for key in NeedleKey(1)...9 { try written.put(key, pattern(key, 100 + Int(key))) }
         let digest = try #require(written.digest)
         written.close()

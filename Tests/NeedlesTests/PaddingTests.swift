@@ -9,10 +9,10 @@ import Testing
 
 /// What a program writes into the padding of its records.
 enum Padding: CaseIterable {
-    case seal, size, zeros, leftovers
+    case metaCRC, size, zeros, leftovers
 
     func apply(to bytes: inout [UInt8], _ records: [ScannedRecord]) {
-        for record in records where self != .seal {
+        for record in records where self != .metaCRC {
             let count = Record.padding(size: record.header.size, version: 3)
             let word = self == .size ? UInt64(record.header.size) << 32 : self == .zeros ? 0 : .max
             for place in 0..<count {

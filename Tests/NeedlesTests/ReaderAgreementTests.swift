@@ -16,7 +16,8 @@ import Testing
     @Test(arguments: [
         // In a copy, a damaged record had taken the key of an intact file.
         1490, 24459,
-        // A rebuild of a copy skipped an unsealed delete, or found a deleted file in damage.
+        // A rebuild of a copy skipped a delete without a metadata CRC, or found a deleted file in
+        // damage.
         20432, 24269,
         // An extraction trusted the changed key of the first record.
         22362,

@@ -11,7 +11,7 @@ import Testing
     private func write(_ key: NeedleKey, seed: UInt64, cookie: UInt32 = 0xc0ffee)
         -> ReconciledChange
     {
-        .write(key, cookie: cookie, content: NeedleContent(seed: seed), stamp: 1)
+        .write(key, cookie: cookie, content: NeedleContent(seed: seed), appendTime: 1)
     }
 
     @Test func cookiesMarksAndHoldsAreIgnored() throws {
@@ -78,12 +78,12 @@ import Testing
         var volume = try bench.createReplicated()
         var content = NeedleContent(seed: 1)
         content.ttl = try TimeToLive(parsing: "10m")
-        let stamp = clock.now
+        let appendTime = clock.now
         clock.advance(seconds: 500)
         try volume.put(3, pattern(3, 100))
         try volume.reconcile([
-            .write(1, cookie: 0xc0ffee, content: content, stamp: stamp),
-            .write(2, cookie: 0xc0ffee, content: NeedleContent(seed: 2), stamp: stamp),
+            .write(1, cookie: 0xc0ffee, content: content, appendTime: appendTime),
+            .write(2, cookie: 0xc0ffee, content: NeedleContent(seed: 2), appendTime: appendTime),
         ])
         // the scan behind damage would pass over an old time
         try bench.overwriteRecord(of: 3, in: volume, at: 0, with: pattern(7, 30))
@@ -91,9 +91,9 @@ import Testing
         volume = try bench.open().volume
         defer { volume.close() }
         // not the source's own time, by which a backup recognizes a data file
-        let kept = try #require(try volume.keyState(1)).stamp
-        #expect((100..<1_000_100).contains(kept - stamp))
-        #expect(try #require(try volume.keyState(2)).stamp >= clock.now)
+        let kept = try #require(try volume.keyState(1)).appendTime
+        #expect((100..<1_000_100).contains(kept - appendTime))
+        #expect(try #require(try volume.keyState(2)).appendTime >= clock.now)
         #expect(try volume.get(1) == pattern(1, 100))
         clock.advance(seconds: 102)
         #expect(try volume.get(1) == nil)
@@ -109,7 +109,7 @@ import Testing
         try volume.put(1, NeedleContent(body: body, fields: fields))
         let source = try #require(try volume.read(1, cookie: 0xc0ffee))
         let copy = NeedleContent(copying: source, body: body)
-        try volume.reconcile([.write(1, cookie: 0xc0ffee, content: copy, stamp: 0)])
+        try volume.reconcile([.write(1, cookie: 0xc0ffee, content: copy, appendTime: 0)])
         #expect(try volume.read(1, cookie: 0xc0ffee)?.name == fields.name)
         #expect(source.lastModified == nil)
         #expect(try volume.keyState(1)?.fingerprint == volume.fingerprint(of: source))
@@ -158,7 +158,7 @@ import Testing
         let copies = states.prefix(2).map { state in
             let change = ReconciledChange.write(
                 state.key, cookie: 0xc0ffee, content: NeedleContent(seed: state.key),
-                stamp: state.stamp)
+                appendTime: state.appendTime)
             return (change: change, ifState: state)
         }
         #expect(try volume.replaceDamaged(copies) == 1)

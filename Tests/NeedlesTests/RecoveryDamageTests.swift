@@ -10,7 +10,7 @@ import Testing
     /// How the volume comes back.
     enum Restart: CaseIterable { case afterKill, withoutIndex, afterStop }
 
-    /// Bytes of data whose record has room for a full seal.
+    /// Bytes of data whose record has room for a full metadata CRC.
     private static let size = 42
 
     /// Needles 1 to 3 below the watermark; `change`, and perhaps needle 4, above it.

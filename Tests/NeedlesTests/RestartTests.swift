@@ -139,7 +139,7 @@ import Testing
         }
         #expect(found > 0)
         // as if the disk had changed the bytes, and no program
-        try NeedleIndex(volume: 1, path: bench.scratch.file(name)).stamp()
+        try NeedleIndex(volume: 1, path: bench.scratch.file(name)).markTrusted()
         let (again, _) = try bench.open()
         let generation = again.state.withLock { $0.generation.number }
         #expect(try again.get(41) == pattern(41, 42))

@@ -11,7 +11,8 @@ import Testing
     private func fill(_ volume: Volume, _ keys: [NeedleKey]) throws {
         try volume.reconcile(
             keys.map {
-                .write($0, cookie: 0xc0ffee, content: NeedleContent(seed: $0, size: 8), stamp: 0)
+                .write(
+                    $0, cookie: 0xc0ffee, content: NeedleContent(seed: $0, size: 8), appendTime: 0)
             })
     }
 

@@ -70,7 +70,7 @@ extension Volume {
 @Suite struct ScrubPassTests {
     private static let replicated = ReplicaPlacement(stored: 1)
 
-    /// Every length of the seal occurs among eight sizes in a row.
+    /// Every length of the metadata CRC occurs among eight sizes in a row.
     @Test(arguments: 10..<18)
     func everyByteThatClientsSeeIsCovered(size: Int) throws {
         let bench = Bench()
@@ -110,7 +110,7 @@ extension Volume {
         try volume.commitCompaction()
         try volume.put(2, [2])
         #expect(volume.damagedKeys == [1])
-        #expect(try #require(try volume.keyState(2)).stamp < 0x58 << 56)
+        #expect(try #require(try volume.keyState(2)).appendTime < 0x58 << 56)
     }
 
     @Test func zerosAndTruncationNameExactlyTheFilesThatTheyHit() throws {

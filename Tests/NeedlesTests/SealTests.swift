@@ -5,9 +5,9 @@ import Testing
 
 @testable import Needles
 
-/// A short seal, whose padding has room for one to three of its bytes, is as good as a whole one
-/// when a power cut takes whole sectors of a record.
-@Suite struct SealTests {
+/// A short metadata CRC, whose padding has room for one to three of its bytes, is as good as a
+/// whole one when a power cut takes whole sectors of a record.
+@Suite struct MetaCRCTests {
     private static let sector = 512
     /// These pairs fill the fourth sector of a record, and leave its padding as it is.
     private let longPairs = #"{"A":""# + String(repeating: "v", count: 1094) + #""}"#
@@ -26,7 +26,7 @@ import Testing
         var places: [UInt64] = []
         var time: UInt64 = 1_780_000_000_000_000_000
         for index in 0..<count {
-            let offset = (file.count / SealTests.sector + 1) * SealTests.sector - 8
+            let offset = (file.count / MetaCRCTests.sector + 1) * MetaCRCTests.sector - 8
             file += [UInt8](repeating: 0, count: offset - file.count)
             // half of them have a padding of one byte
             let length = length ?? (index % 2 == 0 ? 463 + index % 12 * 8 : 460 + index % 97)
@@ -41,7 +41,8 @@ import Testing
             #expect(appended > time && appended < time + 100)
             time = appended
             var left = Array(record.readableBytesView)
-            let last = (offset + left.count - 1) / SealTests.sector * SealTests.sector - offset
+            let last =
+                (offset + left.count - 1) / MetaCRCTests.sector * MetaCRCTests.sector - offset
             tear(&left, last)
             if Record.padding(size: size, version: 3) < 4 { places.append(UInt64(offset)) }
             file += left
@@ -52,7 +53,7 @@ import Testing
             volume: 1, opening: PosixDisk().open(bench.scratch.file("1.dat"), .read))
         var scanner = RecordScanner(
             data, from: data.superBlock.firstRecord, to: UInt64(file.count),
-            rejectsBrokenSeals: true)
+            rejectsWrongMetaCRCs: true)
         var whole = 0
         for place in places {
             scanner.skip(to: place)
@@ -76,8 +77,9 @@ import Testing
         #expect(whole == 0)
     }
 
-    @Test func aZeroedSealThatMatchesByChanceIsNotTrusted() throws {
-        // With this length, the last sector has seven bytes of the time and one byte of the seal.
+    @Test func aZeroedMetaCRCThatMatchesByChanceIsNotTrusted() throws {
+        // With this length, the last sector has seven bytes of the time and one byte of the
+        // metadata CRC.
         let whole = try survivors(count: 3000, length: 487) { record, last in
             #expect(record.count - last == 8)
             for i in 0..<8 { (record[i], record[last + i]) = (0, 0) }
@@ -102,12 +104,12 @@ import Testing
     }
 
     @Test(arguments: 28..<32)
-    func aDeleteWithADamagedSealIsNotTorn(byte: Int) throws {
+    func aDeleteWithADamagedMetaCRCIsNotTorn(byte: Int) throws {
         let bench = Bench()
         try bench.create().close()
         var file = try bench.scratch.bytes("1.dat")
         // At this offset and with this key, a delete resembles a write that lost part of its header.
-        let offset = SealTests.sector - 8
+        let offset = MetaCRCTests.sector - 8
         var record = ByteBuffer()
         Record.encodeDelete(
             key: 1 << 32, cookie: 7, version: 3, now: 1_780_000_000_000_000_000, into: &record)
@@ -117,7 +119,7 @@ import Testing
         let data = try DataFile(
             volume: 1, opening: PosixDisk().open(bench.scratch.file("1.dat"), .read))
         var scanner = RecordScanner(
-            data, from: UInt64(offset), to: UInt64(file.count), rejectsBrokenSeals: true)
+            data, from: UInt64(offset), to: UInt64(file.count), rejectsWrongMetaCRCs: true)
         var key: NeedleKey?
         if case .record(let found) = try scanner.next() { key = found.header.id }
         #expect(key == 1 << 32)

@@ -14,7 +14,7 @@ import Testing
 
     /// A volume of three needles and what its last record is.
     private func prepared(last: (Volume) throws -> Void) throws -> (Bench, start: Int, end: Int) {
-        // a short seal is right by chance at one time in 65,536
+        // a short metadata CRC is right by chance at one time in 65,536
         let bench = Bench(clock: { 1_790_000_000_123_456_789 })
         let volume = try bench.create()
         try volume.put(1, pattern(1, 100))

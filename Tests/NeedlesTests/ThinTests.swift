@@ -209,7 +209,7 @@ import Testing
         try volume.compactAndCommit()
         try reopenWithoutIndex()
         try volume.prepareFingerprints()
-        #expect(try volume.keyState(3)?.stamp == clock.now)
+        #expect(try volume.keyState(3)?.appendTime == clock.now)
         #expect(try volume.deletedFiles(from: 0, limit: 99).files.map(\.id.key) == [3])
         for key in NeedleKey(1)...4 {
             let found = try volume.lastVersion(key, cookie: 0xc0ffee)?.needle.allBytes()
@@ -302,7 +302,7 @@ import Testing
         #expect(try volume.liveSet().keys.sorted() == [2, 3, 4, 5])
     }
 
-    @Test func aLostTailMakesTheReplicaIncomplete() throws {
+    @Test func aLostAppendixMakesTheReplicaIncomplete() throws {
         try encode()
         try volume.drop(1)
         volume.close()

@@ -38,7 +38,7 @@ import Testing
         #expect(trust.time == TrustedTime(seconds: UInt64(Self.start + 10 + jump)))
     }
 
-    @Test func onlyAnIndependentWitnessEndsTheWait() {
+    @Test func onlyAnIndependentReferenceEndsTheWait() {
         var trust = jumped()
         trust.hear([.init(lead: 0, isIndependent: true)])
         #expect(trust.lag == jump)
@@ -49,7 +49,7 @@ import Testing
         #expect(trust.lag == 0)
     }
 
-    @Test func anEarlierWitnessOutlastsTheWaitAndItsOwnSilence() {
+    @Test func anEarlierReferenceOutlastsTheWaitAndItsOwnSilence() {
         var trust = ClockTrust(at(0, error: jump))
         trust.hear([.init(lead: -jump, isIndependent: false), .init(lead: 0, isIndependent: true)])
         trust.observe(at(2 * ClockTrust.wait, error: jump))
@@ -69,7 +69,8 @@ import Testing
         let numbers: [Int64] = [1000, 10, 990, 990, 990, 990, 900, 50]
         let memory = try #require(ClockTrust.Memory(numbers: numbers))
         let trust = ClockTrust(.init(wall: 1005, monotonic: 15), after: memory, isSameBoot: true)
-        #expect(trust.time == TrustedTime(seconds: 1005, steps: [.init(end: 900, seconds: 50)]))
+        #expect(
+            trust.time == TrustedTime(seconds: 1005, corrections: [.init(end: 900, seconds: 50)]))
         #expect(memory.numbers == numbers)
         #expect(ClockTrust.Memory(numbers: numbers.dropLast()) == nil)
         #expect(ClockTrust.Memory(numbers: [.min] + numbers.dropFirst()) == nil)

@@ -38,12 +38,12 @@ import WireMessages
                 .reply(from: peer)
         }
         var piece = PeerReadReply.Piece(key: 5, condition: .damaged)
-        (piece.version, piece.stamp, piece.length) = (3, 6, 7)
+        (piece.version, piece.appendTime, piece.length) = (3, 6, 7)
         (piece.bytes, piece.checksums) = ([1, 2], [0, .max])
         var reply = PeerReadReply()
         (reply.isIncomplete, reply.differences, reply.pieces) = (true, [0, 63], [piece])
         reply.keys = [true, false].map {
-            .init(key: 1, fingerprint: .max, stamp: 2, isDeleted: $0, isDamaged: !$0)
+            .init(key: 1, fingerprint: .max, appendTime: 2, isDeleted: $0, isDamaged: !$0)
         }
         #expect(try arrived(.init(reply)) == reply)
         for kind in StepError.Kind.allCases {

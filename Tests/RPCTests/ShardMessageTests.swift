@@ -13,7 +13,7 @@ import WireMessages
     private func shard(_ volume: VolumeID) -> ShardStatus {
         var shard = ShardStatus(ShardID(volume: volume, encoding: .max, number: 13))
         (shard.collection, shard.diskID, shard.ratio) = ("cold", 2, .standard)
-        (shard.size, shard.checksum, shard.token, shard.isScrubOverdue) = (3, 4, 5, true)
+        (shard.size, shard.checksum, shard.nonce, shard.isScrubOverdue) = (3, 4, 5, true)
         return shard
     }
 
@@ -27,7 +27,7 @@ import WireMessages
                     volume: name, diskType: "ssd", encoding: encoding, source: $0, targets: places))
         }
         operations += [
-            .verify(shard(3).id), .remove(shard(3).id, token: 8), .freeze(name, as: 6),
+            .verify(shard(3).id), .remove(shard(3).id, nonce: 8), .freeze(name, as: 6),
             .locate(shard(0).id),
             .extract(
                 ShardExtraction(

@@ -39,7 +39,8 @@ import Testing
             let genesis = log.genesis()
             try log.pledge(genesis)
             try log.pledge(genesis)
-            let other = log.genesis(with: [], ClusterIdentity(cluster: cluster.cluster, epoch: 1))
+            let other = log.genesis(
+                with: [], ClusterIdentity(cluster: cluster.cluster, recoveryNumber: 1))
             #expect(throws: RaftLogError.self) { try log.pledge(other) }
             #expect(try log.genesis?.entry == genesis.entry)
         }
@@ -111,10 +112,11 @@ enum Operation: CustomStringConvertible {
     static func random(_ oracle: Oracle, _ random: inout Seed) -> Operation {
         let kind = random.below(10)
         if kind == 0 || oracle.nodeState.phase == .blank && kind < 8 {
-            let epoch = random.below(8) == 0 ? 1 : 0 as UInt64
+            let recoveryNumber = random.below(8) == 0 ? 1 : 0 as UInt64
             return .pledge(
                 Genesis(
-                    identity: ClusterIdentity(cluster: cluster.cluster, epoch: epoch),
+                    identity: ClusterIdentity(
+                        cluster: cluster.cluster, recoveryNumber: recoveryNumber),
                     membership: Membership([
                         Member(id: oracle.node, role: .voter, address: "h:1")
                     ])))

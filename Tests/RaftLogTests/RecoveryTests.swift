@@ -40,7 +40,7 @@ import Testing
         }
         let next = try #require(identities.first)
         #expect(identities.count == 1)
-        #expect(next.cluster == cluster.cluster && next.epoch >> 32 == 1)
+        #expect(next.cluster == cluster.cluster && next.recoveryNumber >> 32 == 1)
         try members[1].directory.withLog { log throws in
             #expect(log.nodeState == StoredNodeState(phase: .member, identity: next))
             let image = try log.load()
@@ -67,7 +67,7 @@ import Testing
         let ids = members.map(\.id)
         func recover(_ place: Int, _ keep: [NodeID]) throws -> UInt64 {
             let raft = members[place].directory.raft
-            return try RaftOffline.recover(raft, keep: keep, commands: []).identity.epoch
+            return try RaftOffline.recover(raft, keep: keep, commands: []).identity.recoveryNumber
         }
         let first = try recover(0, [ids[0], ids[1]])
         let second = try recover(1, [ids[1], ids[0]])
@@ -76,8 +76,9 @@ import Testing
     }
 
     @Test func `epochs of earlier releases are lower and go on to count`() {
-        func next(_ epoch: UInt64) -> UInt64? {
-            ClusterIdentity(cluster: cluster.cluster, epoch: epoch).next(mark: 7)?.epoch
+        func next(_ recoveryNumber: UInt64) -> UInt64? {
+            ClusterIdentity(cluster: cluster.cluster, recoveryNumber: recoveryNumber).next(mark: 7)?
+                .recoveryNumber
         }
         #expect(next(0) == 0x1_0000_0007)
         #expect(next(3) == 0x4_0000_0007)

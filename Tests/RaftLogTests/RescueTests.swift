@@ -5,14 +5,14 @@ import Testing
 @Suite struct RescueTests {
     private let commands: [[UInt8]] = [[1], [2, 2]]
 
-    @Test func `a recovery begins an epoch, then come its commands`() throws {
+    @Test func `a recovery begins an recoveryNumber, then come its commands`() throws {
         let directory = try MasterDirectory()
         let node = try directory.withLog { log throws in
             try log.grow(to: 4, term: 3)
             return log.nodeID
         }
         let report = try RaftOffline.recover(directory.raft, keep: [node], commands: commands)
-        #expect(report.isLogKept && report.identity.epoch >> 32 == 1)
+        #expect(report.isLogKept && report.identity.recoveryNumber >> 32 == 1)
         try directory.withLog { log throws in
             let entries = try log.load().entries
             #expect(entries.map(\.index) == Array(1...7) as [LogIndex])
@@ -25,7 +25,7 @@ import Testing
 
     @Test func `an empty directory takes over a cluster that has no masters`() throws {
         let directory = try MasterDirectory()
-        let next = ClusterIdentity(cluster: cluster.cluster, epoch: 5)
+        let next = ClusterIdentity(cluster: cluster.cluster, recoveryNumber: 5)
         // an attempt before was cut off
         try directory.withLog { log throws in #expect(log.nodeState.phase == .blank) }
         let node = try RaftOffline.adopt(

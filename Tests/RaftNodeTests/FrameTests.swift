@@ -7,7 +7,8 @@ import Testing
 
 @Suite struct FrameTests {
     static let snapshot = Snapshot(
-        index: 9, term: 3, identity: ClusterIdentity(cluster: ClusterID(high: 1, low: 2), epoch: 3),
+        index: 9, term: 3,
+        identity: ClusterIdentity(cluster: ClusterID(high: 1, low: 2), recoveryNumber: 3),
         membership: Membership([Member(id: 4, role: .voter, address: "a:1")]), state: [1, 2, 3])
 
     static let bodies: [Message.Body] = [

@@ -10,12 +10,16 @@ import Testing
                 cluster.directory(0), port: cluster.ports[0], peers: cluster.peers(2))
             cluster.masters = [master]
             let (driver, peer) = (master.node.driver, "127.0.0.1:\(cluster.ports[1])")
-            for epoch: UInt64 in [1, 2] {
-                let identity = ClusterIdentity(cluster: ClusterID(high: 1, low: 2), epoch: epoch)
+            for recoveryNumber: UInt64 in [1, 2] {
+                let identity = ClusterIdentity(
+                    cluster: ClusterID(high: 1, low: 2), recoveryNumber: recoveryNumber)
                 driver.post(.call { $0.bootstrap?.join(identity, at: peer) })
-                try await within(.seconds(30), "a core in epoch \(epoch)") {
+                try await within(.seconds(30), "a core in epoch \(recoveryNumber)") {
                     await withCheckedContinuation { (reply: CheckedContinuation<Bool, Never>) in
-                        driver.post(.call { reply.resume(returning: $0.core?.epoch == epoch) })
+                        driver.post(
+                            .call {
+                                reply.resume(returning: $0.core?.recoveryNumber == recoveryNumber)
+                            })
                     }
                 }
             }

@@ -240,7 +240,7 @@ struct BootstrapRestartTests {
     @Test func aHigherEpochSilences() {
         var subject = Subject(memberOf: [1, 2, 3])
         var hello = Sample.member(2, of: [2], leader: 2)
-        hello.identity?.epoch = 1
+        hello.identity?.recoveryNumber = 1
         subject.hear(hello, at: "b:2")
         #expect(
             subject.quiets == [
@@ -248,7 +248,7 @@ struct BootstrapRestartTests {
                     + "again, stop it and run `weed raft reset` on its -mdir"
             ])
         var older = Subject(memberOf: [1, 2, 3])
-        hello.identity?.epoch = 0
+        hello.identity?.recoveryNumber = 0
         older.hear(hello, at: "b:2")
         #expect(older.quiets.isEmpty)
     }

@@ -19,7 +19,7 @@ struct CodingTests {
     @Test func genesisComesBack() throws {
         let cluster = ClusterID(high: 0x0123_4567_89AB_4DEF, low: 0x8123_4567_89AB_CDEF)
         let genesis = Genesis(
-            identity: ClusterIdentity(cluster: cluster, epoch: 7), membership: membership)
+            identity: ClusterIdentity(cluster: cluster, recoveryNumber: 7), membership: membership)
         #expect(try Genesis(decoding: genesis.encoded) == genesis)
         #expect(genesis.entry.index == 1)
     }

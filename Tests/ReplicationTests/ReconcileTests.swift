@@ -40,7 +40,9 @@ import Testing
         let count = NeedleKey(PeerRead.keyLimit * 2 + 5)
         try group[1].reconcile(
             (1...count).map {
-                .write($0 * 3, cookie: PeerGroup.cookie, content: PeerGroup.content([1]), stamp: 0)
+                .write(
+                    $0 * 3, cookie: PeerGroup.cookie, content: PeerGroup.content([1]), appendTime: 0
+                )
             })
         let job = Reconciliation(.mirror, sources: group.peers(1))
         #expect(try await group.reconciler(0).run(job).files == count)

@@ -15,7 +15,7 @@ struct WideDamageTests {
         let writes = (1...keys.upperBound + 1).map {
             ReconciledChange.write(
                 $0, cookie: PeerGroup.cookie, content: PeerGroup.content(Array("text".utf8)),
-                stamp: 0)
+                appendTime: 0)
         }
         for number in 0...1 { try group[number].reconcile(writes) }
         for key in keys { try group.damage(key, in: 0) }

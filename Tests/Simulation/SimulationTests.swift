@@ -75,8 +75,8 @@ import Testing
     /// batch that came back, a rename that a kill had left unsynced; and one that the simulation was
     /// too strict with, about damage that is remembered.
     ///
-    /// Of the last three, one made the search for a seal endless, one left a write that looked like
-    /// a delete, and one had torn pairs under a short seal that matched.
+    /// Of the last three, one made the search for a metadata CRC endless, one left a write that
+    /// looked like a delete, and one had torn pairs under a short metadata CRC that matched.
     @Test(arguments: [
         11, 13, 17, 106, 113, 334, 566, 603, 1041, 1139, 1585, 1661, 10728, 31671, 325_951_073,
         764_749_273, 852_022_412, 852_022_417,

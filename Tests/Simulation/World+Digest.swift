@@ -26,10 +26,11 @@ extension World {
         let changes = outcomes.map { key, version -> ReconciledChange in
             guard let version else { return .delete(key) }
             var content = version.content
-            // with a TTL the record keeps its stamp, which is older than those before it
+            // with a TTL the record keeps its append time, which is older than those before it
             if version.hasTTL { content.ttl = World.ttl }
             return .write(
-                key, cookie: World.cookie(key), content: content, stamp: 1_770_000_000_000_000_000)
+                key, cookie: World.cookie(key), content: content,
+                appendTime: 1_770_000_000_000_000_000)
         }
         for (key, version) in outcomes { oracle.leaveOpen(key, version) }
         try volume.reconcile(changes)

@@ -168,7 +168,7 @@ extension World {
             let data = try? DataFile(volume: 1, opening: file)
         else { return }
         var scanner = RecordScanner(
-            data, from: data.superBlock.firstRecord, to: length, rejectsBrokenSeals: true)
+            data, from: data.superBlock.firstRecord, to: length, rejectsWrongMetaCRCs: true)
         while let step = try? scanner.next() {
             if case .record = step { continue }
             if case .damage = step {

@@ -118,7 +118,7 @@ def records(data):
 def is_covered(record, data, place, byte):
     """Whether a new byte changes a record in a way that must be noticed.
 
-    Padding is never served. Without a full seal, nothing covers the last-modified time, or the flags that are
+    Padding is never served. Without a full metadata CRC, nothing covers the last-modified time, or the flags that are
     about it or about absent fields.
     """
     if not record.start <= place < record.checksum + 12:

@@ -231,9 +231,13 @@ import ReplicaControl
     @Test func aStepOfTheClockPostponesTheExpiryOfEarlierWrites() {
         let volume = VolumeInfo(
             id: 1, ttl: TimeToLive(minutes: 3), size: 100, modifiedAtSecond: 1_000_000)
-        let steps = [TrustedTime.Step(end: 2_000_000, seconds: 500_000)]
-        #expect(volume.expiry?.isOver(TrustedTime(seconds: 1_500_180, steps: steps)) == false)
-        #expect(volume.expiry?.isOver(TrustedTime(seconds: 1_500_181, steps: steps)) == true)
+        let corrections = [TrustedTime.Correction(end: 2_000_000, seconds: 500_000)]
+        #expect(
+            volume.expiry?.isOver(TrustedTime(seconds: 1_500_180, corrections: corrections))
+                == false)
+        #expect(
+            volume.expiry?.isOver(TrustedTime(seconds: 1_500_181, corrections: corrections)) == true
+        )
     }
 
     @Test func expiryCountsFromTheLastWrite() {

@@ -50,7 +50,7 @@ final class ModelCluster {
     var disks: [ModelDisk] { servers.flatMap(\.disks) }
     var sortedVolumes: [ModelVolume] { volumes.values.sorted { $0.id < $1.id } }
 
-    /// Returns a number for an open id, a token or an encoding.
+    /// Returns a number for an open id, a nonce or an encoding.
     func newID() -> UInt64 {
         lastID += 1
         return lastID

@@ -285,7 +285,7 @@ final class ModelJob {
             var shard = ShardStatus(
                 ShardID(volume: id, encoding: encoding.id, number: target.location.number))
             (shard.collection, shard.ratio, shard.checksum) = (job.collection, encoding.ratio, 1)
-            (shard.size, shard.token) = (
+            (shard.size, shard.nonce) = (
                 encoding.shardSize + encoding.shardSize / 1000, cluster.newID()
             )
             func rank(_ disk: ModelDisk) -> (Int, Int64) {

@@ -17,7 +17,7 @@ MUTANTS = {
         "figureEight"),
     "a master that is filled after a recovery acts on what was": (
         CORE + "RaftCore+Election.swift",
-        "removedAt == nil, history.latest.identity?.epoch ?? 0 >= epoch",
+        "removedAt == nil, history.latest.identity?.recoveryNumber ?? 0 >= recoveryNumber",
         "removedAt == nil",
         "votesOfAnEarlierEpochAreOver"),
     "learners are counted": (
@@ -143,7 +143,7 @@ MUTANTS = {
     "requests of other clusters are granted": (
         BOOTSTRAP + "JoinCoordinator.swift",
         "if let mine = current?.identity, mine != identity {",
-        "if let mine = current?.identity, mine.epoch > identity.epoch + 9 {",
+        "if let mine = current?.identity, mine.recoveryNumber > identity.recoveryNumber + 9 {",
         "JoinCoordinatorTests"),
     "a removal is believed that was taken back": (
         BOOTSTRAP + "Bootstrap+Hearing.swift",

@@ -201,7 +201,7 @@ extension HeartbeatClient {
         remember(
             learn(
                 masters: response.masters, topologyID: response.topologyID,
-                epoch: response.topologyEpoch, isLeading: true))
+                recoveryNumber: response.topologyEpoch, isLeading: true))
         return true
     }
 }

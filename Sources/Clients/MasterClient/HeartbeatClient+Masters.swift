@@ -12,8 +12,8 @@ struct FoundLeader: Sendable {
     /// The cluster id; empty for SeaweedFS, which sends none.
     var topologyID: String
     /// A counter that increases each time an operator recovers the masters; unrelated to volume
-    /// epochs.
-    var epoch: UInt64 = 0
+    /// recovery numbers.
+    var recoveryNumber: UInt64 = 0
 }
 
 /// The result of a search for the leader.
@@ -216,7 +216,9 @@ extension HeartbeatClient {
                 // After a cluster recovery, ignore the old leader's claim: that master does not
                 // know that it was replaced.
                 let known = memory
-                let isNewer = found.topologyID == known.topologyID && found.epoch > known.epoch
+                let isNewer =
+                    found.topologyID == known.topologyID
+                    && found.recoveryNumber > known.recoveryNumber
                 if isNewer || denied?.address != leader { return named.address }
             }
         }
@@ -240,7 +242,7 @@ extension HeartbeatClient {
             throw PeerError(.failed, "\(master) has no leader")
         }
         return FoundLeader(
-            address: leader, topologyID: topologyID, epoch: response.topologyEpoch)
+            address: leader, topologyID: topologyID, recoveryNumber: response.topologyEpoch)
     }
 
     /// Returns this server's cluster id or, if it has none yet, the id reported with `leader`.
@@ -251,7 +253,8 @@ extension HeartbeatClient {
 
     /// Returns an error if `master` belongs to another cluster, or missed this cluster's recovery.
     func foreign(
-        _ id: String, _ epoch: UInt64, _ master: PeerAddress, sentBy leader: FoundLeader? = nil
+        _ id: String, _ recoveryNumber: UInt64, _ master: PeerAddress,
+        sentBy leader: FoundLeader? = nil
     ) -> PeerError? {
         let known = memory
         if known.topologyID.isEmpty, !id.isEmpty, let sender = leader?.topologyID, !sender.isEmpty,
@@ -271,11 +274,11 @@ extension HeartbeatClient {
                     + "\(known.topologyID): check -mserver; weed raft adopt is for servers whose "
                     + "masters are all lost")
         }
-        guard epoch < known.epoch else { return nil }
+        guard recoveryNumber < known.recoveryNumber else { return nil }
         return PeerError(
             .refused,
-            "master \(master) is in stale epoch \(epoch); its cluster was recovered without it and "
-                + "is in epoch \(known.epoch): stop it, run weed raft reset there, and let it rejoin"
+            "master \(master) is in stale epoch \(recoveryNumber); its cluster was recovered without it and "
+                + "is in epoch \(known.recoveryNumber): stop it, run weed raft reset there, and let it rejoin"
         )
     }
 }

@@ -185,7 +185,7 @@ extension HeartbeatClient {
             }
             let update = learn(
                 masters: message.masters, topologyID: message.topologyID,
-                epoch: message.topologyEpoch, isLeading: true)
+                recoveryNumber: message.topologyEpoch, isLeading: true)
             joined(
                 master, volumeSizeLimit: message.volumeSizeLimit,
                 metrics: MetricsGateway(

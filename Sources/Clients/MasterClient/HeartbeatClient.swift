@@ -174,7 +174,7 @@ public final class HeartbeatClient: Sendable {
     /// The reason why ``membership`` is `nil`.
     public var problem: String { state.withLock { $0.problem } }
 
-    /// The cluster's id, recovery epoch and masters, as last learned.
+    /// The cluster's id, recovery number and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }
 
     /// Waits up to `limit` for a leader to accept heartbeats.
@@ -228,7 +228,7 @@ public final class HeartbeatClient: Sendable {
     /// masters. Any other master may have been removed from the cluster and be out of date. Its
     /// list is ignored while a leader accepts heartbeats, and is otherwise added to the known
     /// masters.
-    func learn(masters: [String], topologyID: String, epoch: UInt64 = 0, isLeading: Bool)
+    func learn(masters: [String], topologyID: String, recoveryNumber: UInt64 = 0, isLeading: Bool)
         -> ClusterMemory?
     {
         state.withLock { state -> ClusterMemory? in
@@ -249,7 +249,9 @@ public final class HeartbeatClient: Sendable {
             if memory.topologyID.isEmpty, topologyID.utf8.count <= HeartbeatClient.nameBytes {
                 memory.topologyID = topologyID
             }
-            if memory.topologyID == topologyID { memory.epoch = max(memory.epoch, epoch) }
+            if memory.topologyID == topologyID {
+                memory.recoveryNumber = max(memory.recoveryNumber, recoveryNumber)
+            }
             guard memory != state.memory || isLeading && !state.isMemorySaved else { return nil }
             (state.memory, state.isMemorySaved) = (memory, true)
             guard !state.isRemembering else { return nil }

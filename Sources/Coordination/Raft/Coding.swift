@@ -112,7 +112,7 @@ extension RaftEncoder {
     public mutating func put(_ identity: ClusterIdentity) {
         put(identity.cluster.high)
         put(identity.cluster.low)
-        put(identity.epoch)
+        put(identity.recoveryNumber)
     }
 }
 
@@ -140,7 +140,7 @@ extension RaftDecoder {
     /// Reads a cluster's identity.
     public mutating func identity() throws(RaftCodingError) -> ClusterIdentity {
         let cluster = ClusterID(high: try integer(), low: try integer())
-        return ClusterIdentity(cluster: cluster, epoch: try integer())
+        return ClusterIdentity(cluster: cluster, recoveryNumber: try integer())
     }
 }
 

@@ -92,17 +92,18 @@ public struct Membership: Sendable, Hashable {
     public mutating func remove(_ id: NodeID) { members.removeAll { $0.id == id } }
 }
 
-/// A cluster's id and its recovery epoch.
+/// A cluster's id and its recovery number.
 public struct ClusterIdentity: Sendable, Hashable {
     /// The id chosen when the cluster was created.
     public var cluster: ClusterID
-    /// A number that increases with each forced recovery; a node of a lower epoch stops serving.
-    public var epoch: UInt64
+    /// A number that increases with each forced recovery; a node of a lower recovery number stops
+    /// serving.
+    public var recoveryNumber: UInt64
 
     /// Creates an identity.
-    public init(cluster: ClusterID, epoch: UInt64 = 0) {
+    public init(cluster: ClusterID, recoveryNumber: UInt64 = 0) {
         self.cluster = cluster
-        self.epoch = epoch
+        self.recoveryNumber = recoveryNumber
     }
 }
 

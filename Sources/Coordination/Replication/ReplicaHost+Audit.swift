@@ -39,8 +39,9 @@ extension ReplicaHost {
                 var rows: [ReplicaDiff.Row] = []
                 for (position, row) in suspects.enumerated()
                 where !busy.contains(UInt32(position)) && rows.count < Self.auditedKeys {
-                    guard let stamp = row.own?.stamp,
-                        try volume.outlives(row.key, stamp: stamp, seconds: Self.expirySlack)
+                    guard let appendTime = row.own?.appendTime,
+                        try volume.outlives(
+                            row.key, appendTime: appendTime, seconds: Self.expirySlack)
                     else { continue }
                     rows.append(row)
                 }

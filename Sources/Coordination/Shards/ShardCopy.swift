@@ -10,7 +10,7 @@ struct ShardCopy: Sendable {
     let directory: ShardDirectory
     /// Tells this file from an earlier or later one at the same path.
     let identity: UInt64
-    var token: UInt64
+    var nonce: UInt64
     /// The header, or `nil` if it is damaged.
     var header: ShardHeader?
     var size: UInt64 = 0
@@ -19,11 +19,11 @@ struct ShardCopy: Sendable {
     var checkedAt: UInt64
     var isScrubOverdue = false
 
-    init(_ name: ShardName, in directory: ShardDirectory, token: UInt64, checkedAt: UInt64) {
+    init(_ name: ShardName, in directory: ShardDirectory, nonce: UInt64, checkedAt: UInt64) {
         self.name = name
         self.directory = directory
-        identity = token
-        self.token = token
+        identity = nonce
+        self.nonce = nonce
         self.checkedAt = checkedAt
     }
 
@@ -38,7 +38,7 @@ struct ShardCopy: Sendable {
         status.size = size
         status.checksum = header?.checksum ?? 0
         status.isDamaged = isDamaged
-        status.token = token
+        status.nonce = nonce
         status.isScrubOverdue = isScrubOverdue
         return status
     }

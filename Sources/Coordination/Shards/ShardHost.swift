@@ -95,7 +95,7 @@ package final class ShardHost: Sendable {
             case .verify(let id):
                 let copy = try verify(id, progress)
                 (reply.shards, reply.encoding) = ([copy.status], copy.header?.encoding)
-            case .remove(let id, let token): try store.remove(id, token: token)
+            case .remove(let id, let nonce): try store.remove(id, nonce: nonce)
             case .extract(let extraction): reply.lostFiles = try extract(extraction, progress)
             case .locate(let id): _ = try locator.retainedLocations(of: id)?.refresh(environment)
             case .freeze(let volume, _):
@@ -138,7 +138,7 @@ package final class ShardHost: Sendable {
         } catch let error as DiskError {
             throw store.failure(error, of: copy)
         }
-        return try store.renewToken(of: copy)
+        return try store.renewNonce(of: copy)
     }
 
     private func extract(_ extraction: ShardExtraction, _ progress: ShardProgress) throws -> UInt64

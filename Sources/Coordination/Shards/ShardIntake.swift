@@ -36,7 +36,7 @@ final class ShardIntake: Sendable {
             .map { ($0, room(in: $0.number, for: name.id)) }
         let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
             .compactMap { store.copies(of: format.id(of: $0)).first?.directory.number }
-        let (token, now) = (store.environment.random(), store.wallSeconds)
+        let (nonce, now) = (store.environment.random(), store.wallSeconds)
         return try claims.withLock { (claims) throws(StepError) in
             guard claims.count < Self.limit else {
                 throw StepError(.failed, "the server is receiving \(Self.limit) shards; try again")
@@ -62,9 +62,9 @@ final class ShardIntake: Sendable {
                 throw StepError(
                     .failed, "no room for \(name.id): \(problems.joined(separator: "; "))")
             }
-            claims[token] = Claim(
+            claims[nonce] = Claim(
                 id: name.id, directory: directory.number, bytesLeft: free - format.fileSize)
-            return ShardCopy(name, in: directory, token: token, checkedAt: now)
+            return ShardCopy(name, in: directory, nonce: nonce, checkedAt: now)
         }
     }
 

@@ -51,7 +51,7 @@ final class ShardKeeper: Sendable {
             // A time that was saved while the clock was ahead must not postpone the scrub.
             let time = entry.flatMap { $0.checkedAt <= now ? $0.checkedAt : nil } ?? nearlyDue
             var copy = ShardCopy(
-                name, in: directory, token: store.environment.random(), checkedAt: time)
+                name, in: directory, nonce: store.environment.random(), checkedAt: time)
             do throws(DiskError) {
                 copy.apply(try ShardCheck(ShardFile(disk.open(copy.path, .read)), as: name.id))
             } catch {

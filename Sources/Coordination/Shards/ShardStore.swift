@@ -14,7 +14,7 @@ final class ShardStore: Sendable {
 
     private struct State {
         var registry = ShardRegistry()
-        /// The shards that are being renamed, deleted or given a new token.
+        /// The shards that are being renamed, deleted or given a new nonce.
         var busy: Set<ShardID> = []
         /// The open files by ``ShardCopy/identity``.
         var files: [UInt64: (file: ShardFile, lastUse: Int)] = [:]
@@ -228,11 +228,11 @@ final class ShardStore: Sendable {
         }
     }
 
-    /// Gives a verified file a new token, which voids all removals that were decided earlier.
-    func renewToken(of copy: ShardCopy) throws(StepError) -> ShardCopy {
-        let token = environment.random()
+    /// Gives a verified file a new nonce, which voids all removals that were decided earlier.
+    func renewNonce(of copy: ShardCopy) throws(StepError) -> ShardCopy {
+        let nonce = environment.random()
         return try exclusively(copy.id) {
-            update(copy) { $0.token = token }
+            update(copy) { $0.nonce = nonce }
             guard let listed = copies(of: copy.id).first, listed.identity == copy.identity else {
                 throw StepError(.failed, "\(copy.id) was removed or replaced during its check")
             }
@@ -241,11 +241,11 @@ final class ShardStore: Sendable {
     }
 
     /// Deletes the listed copy of a shard, if there is one.
-    func remove(_ id: ShardID, token: UInt64) throws(StepError) {
+    func remove(_ id: ShardID, nonce: UInt64) throws(StepError) {
         try exclusively(id) {
             guard !copies(of: id).isEmpty else { return }
             let copy = try listedCopy(of: id)
-            guard copy.token == token else {
+            guard copy.nonce == nonce else {
                 throw StepError(.stale, "\(id) has been opened, written or verified meanwhile")
             }
             try delete(copy)

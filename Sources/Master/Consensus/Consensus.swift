@@ -73,8 +73,9 @@ struct ConsensusStatus: Sendable, Hashable {
     var successor: Member?
     /// The cluster's identity; empty before there is one.
     var topologyID = ""
-    /// The recovery epoch, which increases when an operator recovers the cluster from lost masters.
-    var epoch: UInt64 = 0
+    /// The recovery number, which increases when an operator recovers the cluster from lost
+    /// masters.
+    var recoveryNumber: UInt64 = 0
     var membership = Membership()
     /// The index of the last entry known to be committed.
     var commit: LogIndex = 0
@@ -98,8 +99,9 @@ struct ConsensusStatus: Sendable, Hashable {
     /// Why the catalog cannot store its first change of a format now; set only on the leader.
     var formatBlockers: [StateFormat: String] = [:]
 
-    /// A nonzero hash of the cluster id and ``epoch``, by which the catalog detects a recovery.
-    var authority: UInt64 { Catalog.authority(cluster: topologyID, epoch: epoch) }
+    /// A nonzero hash of the cluster id and ``recoveryNumber``, by which the catalog detects a
+    /// recovery.
+    var authority: UInt64 { Catalog.authority(cluster: topologyID, recoveryNumber: recoveryNumber) }
 
     /// The time to add to a wait for an election or a few commits; zero on fast disks and networks.
     var extraWait: Duration { .milliseconds(timing.extraWait) }

@@ -153,7 +153,7 @@ final class MasterGroup: Sendable {
     var topologyID: String { state.withLock { $0.raftStatus.topologyID } }
 
     /// A number that increases each time an operator recovers the cluster after losing its quorum.
-    var topologyEpoch: UInt64 { state.withLock { $0.raftStatus.epoch } }
+    var topologyEpoch: UInt64 { state.withLock { $0.raftStatus.recoveryNumber } }
 
     /// Whether this master has won the election but is not serving as the leader yet.
     var isElected: Bool { state.withLock { $0.raftStatus.isLeading && !$0.isOwn } }

@@ -90,7 +90,7 @@ extension ConsensusStatus {
         leaderRoute = leadership.leaderRoute
         successor = leadership.successor
         topologyID = leadership.identity?.cluster.description ?? ""
-        epoch = leadership.identity?.epoch ?? 0
+        recoveryNumber = leadership.identity?.recoveryNumber ?? 0
         membership = leadership.membership
         commit = leadership.commit
         lastIndex = leadership.lastIndex

@@ -31,11 +31,11 @@ public enum RescueMargins {
     /// Returns the commands with which `weed raft adopt` initializes a new master after all masters
     /// were lost.
     ///
-    /// `epoch` is the new recovery epoch. Its upper half counts recoveries and adoptions, including
-    /// this one. The margins grow with that count, so that the new master starts above the ids and
-    /// keys allocated since the previous adoption.
-    public static func adoption(epoch: UInt64) -> [[UInt8]] {
-        let steps = min(epoch >> 32, 4000)
+    /// `recoveryNumber` is the new recovery number. Its upper half counts recoveries and adoptions,
+    /// including this one. The margins grow with that count, so that the new master starts above
+    /// the ids and keys allocated since the previous adoption.
+    public static func adoption(recoveryNumber: UInt64) -> [[UInt8]] {
+        let steps = min(recoveryNumber >> 32, 4000)
         return (0..<steps).map { _ in volumeIDs(MasterState.volumeIDBatch) }
             + [MasterCommand.raiseKeyCeiling(steps << 40).encoded]
     }

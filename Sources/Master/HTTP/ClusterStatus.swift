@@ -23,7 +23,9 @@ extension MasterHandler {
                 }
                 if max > 0 { $0.field("MaxVolumeId", max) }
                 if !raftStatus.topologyID.isEmpty { $0.field("TopologyId", raftStatus.topologyID) }
-                if raftStatus.epoch > 0 { $0.field("TopologyEpoch", raftStatus.epoch) }
+                if raftStatus.recoveryNumber > 0 {
+                    $0.field("TopologyEpoch", raftStatus.recoveryNumber)
+                }
                 $0.field("Node", Hexadecimal.text(raftStatus.node))
                 $0.field("Term", raftStatus.term)
                 $0.field("Committed", raftStatus.commit)

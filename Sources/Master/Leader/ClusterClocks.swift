@@ -14,8 +14,8 @@ struct ClusterClocks {
         self.followers = followers.map { ($0.address, $0.clockLead) }
     }
 
-    /// Returns the volume servers as witnesses of the leader's time.
-    static func witnesses(in topology: Topology) -> [ClockTrust.Witness] {
+    /// Returns the volume servers as references of the leader's time.
+    static func references(in topology: Topology) -> [ClockTrust.Reference] {
         topology.servers.values.map {
             .init(lead: $0.clock.lead, isIndependent: $0.clock.isIndependent)
         }

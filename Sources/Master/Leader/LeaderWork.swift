@@ -37,8 +37,8 @@ extension MasterCore {
                     logger.warning("volume server is not responding", metadata: ["url": "\(url)"])
                     await Task.yield()
                 }
-                let witnesses = shared.withLock { ClusterClocks.witnesses(in: $0.topology) }
-                clock.update { $0.hear(witnesses) }
+                let references = shared.withLock { ClusterClocks.references(in: $0.topology) }
+                clock.update { $0.hear(references) }
                 change { $0.topology.advance(to: WallClock.seconds) }
                 seconds += 1
                 if seconds.isMultiple(of: MasterCore.growthSeconds) { tick(now: .now) }

@@ -8,14 +8,14 @@ struct ShardIndex {
     private struct Row: Sendable {
         let server: ServerKey
         let collection: String
-        let encoding, size, token: UInt64
+        let encoding, size, nonce: UInt64
         let checksum, diskID: UInt32
         let number, data, parity: UInt8
         let isDamaged, isScrubOverdue: Bool
 
         init(_ status: ShardStatus, on server: ServerKey) {
             (self.server, collection, encoding) = (server, status.collection, status.id.encoding)
-            (size, token) = (status.size, status.token)
+            (size, nonce) = (status.size, status.nonce)
             (checksum, diskID) = (status.checksum, status.diskID)
             number = UInt8(clamping: status.id.number)
             data = UInt8(status.ratio?.data ?? 0)
@@ -26,7 +26,7 @@ struct ShardIndex {
         func status(_ volume: VolumeID) -> ShardStatus {
             var status = ShardStatus(
                 ShardID(volume: volume, encoding: encoding, number: Int(number)))
-            (status.collection, status.size, status.token) = (collection, size, token)
+            (status.collection, status.size, status.nonce) = (collection, size, nonce)
             (status.checksum, status.diskID) = (checksum, diskID)
             status.ratio = ShardRatio(data: Int(data), parity: Int(parity))
             (status.isDamaged, status.isScrubOverdue) = (isDamaged, isScrubOverdue)

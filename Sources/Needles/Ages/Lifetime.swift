@@ -54,7 +54,7 @@ struct Lifetime: Equatable {
     init?(_ row: BaseRow) {
         guard row.expiry > 0 else { return nil }
         (lastSecond, isExact) = (row.expiry, false)
-        seconds = row.expiry - min(row.expiry, row.summary.stamp / 1_000_000_000)
+        seconds = row.expiry - min(row.expiry, row.summary.appendTime / 1_000_000_000)
     }
 }
 
@@ -67,7 +67,7 @@ extension DataFile {
         -> (lifetime: Lifetime?, appendedAt: UInt64)
     {
         if isInBase(entry) {
-            return baseRow(key, entry).map { (Lifetime($0), $0.summary.stamp) } ?? (nil, 0)
+            return baseRow(key, entry).map { (Lifetime($0), $0.summary.appendTime) } ?? (nil, 0)
         }
         if let loaded, let needle = try? decode(loaded, key, entry) {
             return (Lifetime(needle), needle.appendedAtNanoseconds)

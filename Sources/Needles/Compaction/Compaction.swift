@@ -122,9 +122,9 @@ struct CompactionCopier {
         var isDamaged = false
         do throws(NeedleError) {
             let needle = try source.read(key, entry, loaded: bytes)
-            // Verify the append time, by the record's metadata checksum (seal) or by the index. A
+            // Verify the append time, by the record's metadata CRC or by the index. A
             // corrupt time could expire the needle, or push later append times into the future.
-            guard needle.isSealed || matchesIndex(needle, entry) else {
+            guard needle.hasMetaCRC || matchesIndex(needle, entry) else {
                 throw .damaged(
                     source.volume, offset: entry.offset, expected: "needle \(hex(key))",
                     found: Volume.fingerprintFault)
@@ -132,7 +132,7 @@ struct CompactionCopier {
             if needle.isDisposable(at: trustedTime) { return try drop(key, entry) }
             if needle.isExpired(at: now) { keptExpiredFiles += 1 }
             (time, lifetime) = (needle.appendedAtNanoseconds, Lifetime(needle))
-            if needle.hasZeroedCookie { try noteDamage(key, entry, SealFault.text) }
+            if needle.hasZeroedCookie { try noteDamage(key, entry, MetaCRCFault.text) }
         } catch {
             // Keep damaged bytes, because dropping them would rule out any recovery.
             guard case .damaged(_, _, let expected, let found) = error else { throw error }
@@ -143,7 +143,7 @@ struct CompactionCopier {
         pacer.pay(Int(length), unless: isOver)
         endsDamaged = isDamaged
         if isDamaged {
-            guard let frame = try source.sealedFrame(of: key, entry) else {
+            guard let frame = try source.verifiedFrame(of: key, entry) else {
                 try flush()
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
@@ -164,7 +164,7 @@ struct CompactionCopier {
     mutating func drop(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) {
         expired?.add(key, entry)
         guard let row = try target.thin?.table.row(key) else { return }
-        try delete(row, at: (entry.summary?.stamp ?? 0) &+ 1, isLastVersion: false)
+        try delete(row, at: (entry.summary?.appendTime ?? 0) &+ 1, isLastVersion: false)
     }
 
     /// Appends a tombstone for a file of the target's base, which was deleted at `time`.
@@ -179,7 +179,7 @@ struct CompactionCopier {
             let size = Record.encodeLost(
                 key: key, cookie: cookie, fingerprint: row.summary.fingerprint,
                 version: target.version, now: written, into: &buffer)
-            try buffered(key, size: size, RecordSummary(fingerprint: 1, stamp: written))
+            try buffered(key, size: size, RecordSummary(fingerprint: 1, appendTime: written))
         } else if !isLastVersion {
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: [UInt8(1)])))
             content.ttl = TimeToLive(minutes: 1)
@@ -187,10 +187,10 @@ struct CompactionCopier {
                 (key, cookie), content, checksum: content.body.checksum, version: target.version,
                 volumeTTL: .none, now: written, at: end, into: &buffer)
             written = record.time
-            try buffered(key, size: record.size, RecordSummary(fingerprint: 1, stamp: written))
+            try buffered(key, size: record.size, RecordSummary(fingerprint: 1, appendTime: written))
         }
         // Other replicas date the file by its row, so the delete must be later than that.
-        let time = max(time, row.summary.stamp + 1, written + 1)
+        let time = max(time, row.summary.appendTime + 1, written + 1)
         Record.encodeDelete(
             key: key, cookie: cookie, version: target.version, now: time, into: &buffer)
         try buffered(key, size: 0, .tombstone(at: time))
@@ -199,12 +199,13 @@ struct CompactionCopier {
     /// Records a file as lost, because the source's base cannot supply it.
     mutating func giveUp(_ key: NeedleKey, _ entry: IndexEntry, cookie: UInt32?) throws(NeedleError)
     {
-        var summary = entry.summary ?? .init(fingerprint: KeyState.unknownFingerprint, stamp: 0)
-        summary.stamp = max(summary.stamp, Self.expiredTime)
+        var summary =
+            entry.summary ?? .init(fingerprint: KeyState.unknownFingerprint, appendTime: 0)
+        summary.appendTime = max(summary.appendTime, Self.expiredTime)
         damagedFiles.add(key, .init(cookie: cookie, offset: end, found: Recovery.DamagedFile.lost))
         let size = Record.encodeLost(
             key: key, cookie: cookie ?? Record.replayedCookie, fingerprint: summary.fingerprint,
-            version: target.version, now: summary.stamp, into: &buffer)
+            version: target.version, now: summary.appendTime, into: &buffer)
         try buffered(key, size: size, summary)
         lostFiles += 1
     }
@@ -215,7 +216,7 @@ struct CompactionCopier {
     {
         let record = ScannedRecord(
             offset: end, header: RecordHeader(buffer: key, size: size),
-            length: target.length(size: size), appendedAt: summary.stamp, isDelete: size == 0)
+            length: target.length(size: size), appendedAt: summary.appendTime, isDelete: size == 0)
         end = record.end
         try builder.apply(record, summary: summary)
         if buffer.readableBytes >= CompactionCopier.piece { try flush() }

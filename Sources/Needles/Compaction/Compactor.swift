@@ -238,12 +238,12 @@ struct Compactor: ~Copyable, Sendable {
     ) throws(NeedleError) {
         var cursor = RecordCursor(progress.source.data, from: progress.copied, to: end)
         while let step = try cursor.next() {
-            if case .damage(let damage) = step, let frame = damage.record?.sealedFrame,
+            if case .damage(let damage) = step, let frame = damage.record?.verifiedFrame,
                 try progress.copier.copyLost(frame, at: damage.range.lowerBound)
             {
                 continue
             }
-            try progress.copier.copyAppended(step.sealedRecord(in: volume.id))
+            try progress.copier.copyAppended(step.verifiedRecord(in: volume.id))
         }
         try progress.copier.flush()
         progress.copied = end

@@ -131,7 +131,7 @@ public enum OfflineCompaction {
                 let offset = damage.range.lowerBound
                 return "the damage at offset \(offset) could bring back older versions"
             case .record(let record):
-                guard record.isDelete, record.seal != .own else { continue }
+                guard record.isDelete, record.metaCRC != .own else { continue }
                 return "empty files written by SeaweedFS would be dropped"
             }
         }

@@ -15,15 +15,15 @@ extension DataFile {
         let fingerprint = fingerprint(
             needle.id, needle.cookie, length: needle.length, checksum: needle.checksum,
             RecordFields(of: needle))
-        return RecordSummary(fingerprint: fingerprint, stamp: needle.appendedAtNanoseconds)
+        return RecordSummary(fingerprint: fingerprint, appendTime: needle.appendedAtNanoseconds)
     }
 
     /// Computes the summary of a live entry from its record.
     ///
-    /// A record with a valid seal (a checksum of header, fields and footer) yields the correct
-    /// fingerprint even if its data is damaged. A record without a seal is read in full, because
-    /// its stored data checksum may be in SeaweedFS's legacy form. `bytes` are those of the whole
-    /// record, if the caller has read them.
+    /// A record with a valid metadata CRC yields the
+    /// correct fingerprint even if its data is damaged. A record without a metadata CRC is read in
+    /// full, because its stored data checksum may be in SeaweedFS's legacy form. `bytes` are those
+    /// of the whole record, if the caller has read them.
     func summarize(_ key: NeedleKey, _ entry: IndexEntry, bytes record: ByteBuffer? = nil)
         throws(NeedleError) -> Reading
     {
@@ -32,7 +32,7 @@ extension DataFile {
         }
         if entry.size > UInt32(Volume.largeBodyBytes),
             Record.padding(size: entry.size, version: version) >= 4,
-            let frame = try sealedFrame(of: key, entry), !frame.isEnvelope,
+            let frame = try verifiedFrame(of: key, entry), !frame.isEnvelope,
             let summary = try summary(of: frame)
         {
             return Reading(summary: summary, bytes: 2 * Record.sector)
@@ -41,9 +41,9 @@ extension DataFile {
         switch try verify(key, entry, bytes: record) {
         case .intact(let needle): return Reading(summary: summary(of: needle), bytes: bytes)
         case .damaged(let damage):
-            let frame = try sealedFrame(of: key, entry)
+            let frame = try verifiedFrame(of: key, entry)
             var found = RecordSummary(
-                fingerprint: KeyState.unknownFingerprint, stamp: frame?.appendedAt ?? 0)
+                fingerprint: KeyState.unknownFingerprint, appendTime: frame?.appendedAt ?? 0)
             if let frame, let summary = try summary(of: frame) { found = summary }
             return Reading(summary: found, damage: damage, bytes: bytes)
         }
@@ -55,7 +55,7 @@ extension DataFile {
     /// fingerprint.
     func summary(of frame: RecordFrame) throws(NeedleError) -> RecordSummary? {
         if frame.isEnvelope || version == 1, let lost = try lostFingerprint(in: frame) {
-            return RecordSummary(fingerprint: lost, stamp: frame.appendedAt)
+            return RecordSummary(fingerprint: lost, appendTime: frame.appendedAt)
         }
         guard !frame.isEnvelope, let fields = frame.fields else { return nil }
         let isEmptyFile =
@@ -63,7 +63,7 @@ extension DataFile {
         let fingerprint = fingerprint(
             frame.header.id, frame.header.cookie,
             length: isEmptyFile ? 0 : UInt64(frame.data.count), checksum: frame.checksum, fields)
-        return RecordSummary(fingerprint: fingerprint, stamp: frame.appendedAt)
+        return RecordSummary(fingerprint: fingerprint, appendTime: frame.appendedAt)
     }
 
     /// Computes the summary of a scanned file whose `fields` are laid out in `bytes`.
@@ -80,7 +80,7 @@ extension DataFile {
             $0.add(text: bytes.extracting(fields.mime?.range ?? 0..<0))
             $0.add(text: bytes.extracting(fields.pairs?.range ?? 0..<0))
         }
-        return RecordSummary(fingerprint: fingerprint, stamp: record.appendedAt)
+        return RecordSummary(fingerprint: fingerprint, appendTime: record.appendedAt)
     }
 
     /// Returns the volume's TTL for a record without one.
@@ -113,7 +113,7 @@ extension DataFile {
         -> Verdict
     {
         if entry.size > UInt32(Volume.largeBodyBytes) { forgetVerified(at: entry.offset) }
-        var reason = SealFault.text
+        var reason = MetaCRCFault.text
         do throws(NeedleError) {
             let needle = try read(key, entry, loaded: bytes)
             if !needle.hasZeroedCookie { return .intact(needle) }
@@ -125,11 +125,12 @@ extension DataFile {
                 cookie: try originalCookie(key, entry), offset: entry.offset, found: reason))
     }
 
-    /// Returns the cookie of a damaged record, using the seal to correct a single corrupt byte.
+    /// Returns the cookie of a damaged record, using the metadata CRC to correct a single corrupt
+    /// byte.
     private func originalCookie(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError)
         -> UInt32?
     {
-        guard let fault = try sealFault(entry), fault.changedByte != nil,
+        guard let fault = try metaCRCFault(entry), fault.changedByte != nil,
             let header = try header(at: entry.offset).map(fault.corrected), header.id == key
         else { return try cookie(key, entry) }
         return header.cookie

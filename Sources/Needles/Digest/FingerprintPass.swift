@@ -62,7 +62,7 @@ private struct FingerprintPass {
             if searched !== generation, missing.contains(where: { $0.entry.isDeleted }) {
                 try generation.data.skippingBadSectors {
                     data throws(NeedleError) in
-                    try stampTombstones(in: generation, reading: data)
+                    try dateTombstones(in: generation, reading: data)
                 }
                 searched = generation
                 continue
@@ -109,7 +109,7 @@ private struct FingerprintPass {
         var entry = entry
         guard !entry.isDeleted else {
             // The tombstone was not found, so date the delete just after the write.
-            var written = data.baseRow(key, entry)?.summary.stamp ?? 0
+            var written = data.baseRow(key, entry)?.summary.appendTime ?? 0
             if !data.isInBase(entry) { written = try data.frame(at: entry.offset)?.appendedAt ?? 0 }
             entry.summary = .tombstone(
                 at: (1..<Counts.latestTime).contains(written) ? written + 1 : 0)
@@ -126,7 +126,7 @@ private struct FingerprintPass {
     ///
     /// The index does not point to tombstones, so this scans the data file's record headers to find
     /// them.
-    private mutating func stampTombstones(in generation: Volume.Generation, reading data: DataFile)
+    private mutating func dateTombstones(in generation: Volume.Generation, reading data: DataFile)
         throws(NeedleError)
     {
         guard data.version == 3,

@@ -11,14 +11,14 @@ package struct KeyState: Sendable, Hashable {
     /// The append time of the key's newest record, which may be a tombstone, in Unix nanoseconds.
     ///
     /// It is 0 in volumes of format version 1 or 2, which store no append times.
-    package var stamp: UInt64
+    package var appendTime: UInt64
     /// Whether the newest record is a tombstone.
     package var isDeleted: Bool
 
-    package init(key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool) {
+    package init(key: NeedleKey, fingerprint: UInt64, appendTime: UInt64, isDeleted: Bool) {
         self.key = key
         self.fingerprint = fingerprint
-        self.stamp = stamp
+        self.appendTime = appendTime
         self.isDeleted = isDeleted
     }
 
@@ -37,7 +37,8 @@ extension KeyState {
     init?(_ key: NeedleKey, _ entry: IndexEntry) {
         guard let summary = entry.summary else { return nil }
         self.init(
-            key: key, fingerprint: entry.isDeleted ? 0 : summary.fingerprint, stamp: summary.stamp,
+            key: key, fingerprint: entry.isDeleted ? 0 : summary.fingerprint,
+            appendTime: summary.appendTime,
             isDeleted: entry.isDeleted)
     }
 }
@@ -45,10 +46,10 @@ extension KeyState {
 /// The fingerprint and append time that belong to an index entry.
 struct RecordSummary: Equatable {
     var fingerprint: UInt64
-    var stamp: UInt64
+    var appendTime: UInt64
 
-    static func tombstone(at stamp: UInt64) -> RecordSummary {
-        RecordSummary(fingerprint: 0, stamp: stamp)
+    static func tombstone(at appendTime: UInt64) -> RecordSummary {
+        RecordSummary(fingerprint: 0, appendTime: appendTime)
     }
 }
 

@@ -17,14 +17,14 @@ package final class OriginalTimes: Sendable {
     /// Remembers that a key's newest record is the copy of one from `original`.
     package func note(_ copy: KeyState, from original: UInt64) {
         guard Self.count.load(ordering: .relaxed) < Self.limit else { return }
-        let old = times.withLock { $0.updateValue((copy.stamp, original), forKey: copy.key) }
+        let old = times.withLock { $0.updateValue((copy.appendTime, original), forKey: copy.key) }
         if old == nil { Self.count.add(1, ordering: .relaxed) }
     }
 
     /// Returns the time by which a merge ranks a key's newest record.
     package func time(of state: KeyState) -> UInt64 {
-        guard let known = times.withLock({ $0[state.key] }), known.copy == state.stamp else {
-            return state.stamp
+        guard let known = times.withLock({ $0[state.key] }), known.copy == state.appendTime else {
+            return state.appendTime
         }
         return known.original
     }

@@ -90,7 +90,7 @@ extension NeedleIndex {
         sections.append(SectionDigest(keys: first...NeedleKey.max, digest: digest))
         defer {
             environment.rest()
-            stamp()
+            markTrusted()
         }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in

@@ -54,7 +54,8 @@ extension DataFile {
         var scanner = RecordScanner(self, from: superBlock.firstRecord, to: length)
         for _ in 0..<2 {
             guard case .record(let record) = try scanner.next(),
-                record.header.size > 0 || record.seal == .own, scanner.isPossible(record.appendedAt)
+                record.header.size > 0 || record.metaCRC == .own,
+                scanner.isPossible(record.appendedAt)
             else { return false }
             if record.end == length { break }
         }

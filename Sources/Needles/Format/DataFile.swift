@@ -132,10 +132,10 @@ final class DataFile: Sendable {
         return true
     }
 
-    /// Checks a record against its seal (metadata checksum), and returns the mismatch.
+    /// Checks a record against its metadata CRC, and returns the mismatch.
     ///
-    /// Returns `nil` if the seal matches or the check is inconclusive.
-    func sealFault(_ entry: IndexEntry) throws(NeedleError) -> SealFault? {
+    /// Returns `nil` if the metadata CRC matches or the check is inconclusive.
+    func metaCRCFault(_ entry: IndexEntry) throws(NeedleError) -> MetaCRCFault? {
         let headLength = RecordHeader.length + (entry.size > 0 ? 4 : 0)
         let head = try readBuffer(file, at: entry.offset, count: headLength)
         guard head.readableBytes == headLength else { return nil }
@@ -145,7 +145,7 @@ final class DataFile: Sendable {
         guard count > 0, count <= Record.longestFields + 20 else { return nil }
         let rest = try readBuffer(file, at: entry.offset + start, count: count)
         guard rest.readableBytes == count else { return nil }
-        return SealFault.check(
+        return MetaCRCFault.check(
             head: head.readableBytesSpan, rest: rest, size: entry.size, version: version
         ).fault
     }
@@ -183,14 +183,15 @@ final class DataFile: Sendable {
                 found: "fields that run past it")
         }
         // The last record may lack its padding.
-        let seal =
+        let metaCRC =
             rest.readableBytes < restLength
             ? .unknown
-            : SealFault.check(
+            : MetaCRCFault.check(
                 head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
-        guard seal.fault?.changedByte == nil else {
+        guard metaCRC.fault?.changedByte == nil else {
             throw .damaged(
-                volume, offset: entry.offset, expected: "needle \(hex(id))", found: SealFault.text)
+                volume, offset: entry.offset, expected: "needle \(hex(id))",
+                found: MetaCRCFault.text)
         }
         let range = dataStart..<dataStart + UInt64(dataLength)
         var known = verifiedBody(at: entry.offset).flatMap { $0.range == range ? $0 : nil }
@@ -209,7 +210,7 @@ final class DataFile: Sendable {
         }
         return StoredNeedle(
             header: header, body: .file(data), fields: fields, checksum: body.checksum,
-            appendedAt: time, seal: seal)
+            appendedAt: time, metaCRC: metaCRC)
     }
 
     private func verifiedBody(at record: UInt64) -> VerifiedBody? {

@@ -148,14 +148,15 @@ public struct StoredNeedle: Sendable {
     public let appendedAtNanoseconds: UInt64
     /// Whether the TTL counts from the last-modified time instead of the append time.
     var expiresFromLastModified = false
-    /// Whether the record's seal (metadata checksum) has at least two bytes and matches.
-    var isSealed = false
-    /// If the seal does not match the record, the cookie with which it would match.
+    /// Whether the record's metadata CRC has at least two bytes and matches.
+    var hasMetaCRC = false
+    /// If the metadata CRC does not match the record, the cookie with which it would match.
     ///
     /// If a client requests the file with this cookie, the stored cookie must be corrupt.
-    var sealedCookie: UInt32?
-    /// Whether the seal shows that cookie bytes were zeroed, so that the file id no longer matches.
-    var hasZeroedCookie: Bool { SealFault.isZeroed(cookie, of: sealedCookie ?? cookie) }
+    var verifiedCookie: UInt32?
+    /// Whether the metadata CRC shows that cookie bytes were zeroed, so that the file id no longer
+    /// matches.
+    var hasZeroedCookie: Bool { MetaCRCFault.isZeroed(cookie, of: verifiedCookie ?? cookie) }
 
     /// The length of the stored data in bytes.
     public var length: UInt64 {

@@ -93,29 +93,29 @@ extension StoredNeedle {
                 volume, offset: offset, expected: "checksum \(hex(stored)) of needle \(hex(id))",
                 found: hex(crc))
         }
-        let seal = SealFault.check(
+        let metaCRC = MetaCRCFault.check(
             record: record, size: size, dataLength: data.readableBytes, version: version)
-        guard seal.fault?.changedByte == nil else {
+        guard metaCRC.fault?.changedByte == nil else {
             throw .damaged(
-                volume, offset: offset, expected: "needle \(hex(id))", found: SealFault.text)
+                volume, offset: offset, expected: "needle \(hex(id))", found: MetaCRCFault.text)
         }
         guard !Record.isEmptyFile(data, fields) else {
             var empty = header
             empty.size = 0
             self.init(
                 header: empty, body: .bytes(ByteBuffer()), fields: RecordFields(), checksum: 0,
-                appendedAt: time, seal: seal)
+                appendedAt: time, metaCRC: metaCRC)
             return
         }
         self.init(
             header: header, body: .bytes(data), fields: fields, checksum: crc, appendedAt: time,
-            seal: seal)
+            metaCRC: metaCRC)
     }
 
     @inline(__always)
     init(
         header: RecordHeader, body: Body, fields: RecordFields, checksum: UInt32,
-        appendedAt: UInt64, seal: SealFault.Check = .unknown
+        appendedAt: UInt64, metaCRC: MetaCRCFault.Check = .unknown
     ) {
         id = header.id
         cookie = header.cookie
@@ -131,8 +131,8 @@ extension StoredNeedle {
         self.checksum = checksum
         appendedAtNanoseconds = appendedAt
         expiresFromLastModified = fields.flags.contains(.expiresFromLastModified)
-        sealedCookie = seal.fault.map { header.cookie ^ $0.cookieChange }
-        if case .confirmed = seal { isSealed = true }
+        verifiedCookie = metaCRC.fault.map { header.cookie ^ $0.cookieChange }
+        if case .confirmed = metaCRC { hasMetaCRC = true }
     }
 
     /// Creates a needle with the metadata of `frame` and an empty body.

@@ -84,8 +84,8 @@ extension Record {
     ) {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(cookie, key, UInt32(0))
-        // Any offset will do. It is used only if the padding is too short for the four-byte seal
-        // (the metadata checksum), which never happens for a delete.
+        // Any offset will do. It is used only if the padding is too short for the four-byte
+        // metadata CRC, which never happens for a delete.
         let parts = Parts(
             head: start..<buffer.writerIndex, fields: buffer.writerIndex, size: 0, offset: 0)
         put(
@@ -147,7 +147,8 @@ extension Record {
         }
     }
 
-    /// The buffer positions of the bytes that the seal covers, and the record's size and offset.
+    /// The buffer positions of the bytes that the metadata CRC covers, and the record's size and
+    /// offset.
     private struct Parts {
         /// The bytes before the data.
         var head: Range<Int>
@@ -158,11 +159,11 @@ extension Record {
         var offset: UInt64
     }
 
-    /// Writes the checksum, the append time and the padding that contains the seal.
+    /// Writes the checksum, the append time and the padding that contains the metadata CRC.
     ///
-    /// A seal that is truncated to fit the padding could still match after a torn write has zeroed
-    /// the cookie. In that case the append time is incremented, which changes the seal, until the
-    /// tear would be detected.
+    /// A metadata CRC that is truncated to fit the padding could still match after a torn write has
+    /// zeroed the cookie. In that case the append time is incremented, which changes the metadata
+    /// CRC, until the tear would be detected.
     ///
     /// - Returns: The append time that was written.
     @discardableResult
@@ -175,30 +176,33 @@ extension Record {
         let place = buffer.writerIndex
         if version == 3 { buffer.writeInteger(time) }
         let padding = padding(size: parts.size, version: version)
-        var seal = seal(crc: crc(buffer, parts), isDelete: isDelete, room: padding)
+        var metaCRC = metaCRC(crc: crc(buffer, parts), isDelete: isDelete, room: padding)
         if version == 3, padding < 4 {
-            while passesWhenTorn(buffer, parts, seal: seal, padding) {
+            while passesWhenTorn(buffer, parts, metaCRC: metaCRC, padding) {
                 time += 1
                 buffer.setInteger(time, at: place)
-                seal = Record.seal(
+                metaCRC = Record.metaCRC(
                     crc: crc(buffer, parts), isDelete: isDelete, room: padding)
             }
         }
         for i in 0..<padding {
-            buffer.writeInteger(i < 4 ? UInt8(truncatingIfNeeded: seal >> UInt32(24 - 8 * i)) : 0)
+            buffer.writeInteger(
+                i < 4 ? UInt8(truncatingIfNeeded: metaCRC >> UInt32(24 - 8 * i)) : 0)
         }
         return time
     }
 
-    /// Returns whether a seal truncated to `padding` bytes could fail to detect a torn write.
+    /// Returns whether a metadata CRC truncated to `padding` bytes could fail to detect a torn
+    /// write.
     ///
-    /// That is the case if the seal equals SeaweedFS's padding, or still matches after the sector
-    /// with the cookie is zeroed. The loss of the size or of data is detected without the seal.
+    /// That is the case if the metadata CRC equals SeaweedFS's padding, or still matches after the
+    /// sector with the cookie is zeroed. The loss of the size or of data is detected without the
+    /// metadata CRC.
     private static func passesWhenTorn(
-        _ buffer: ByteBuffer, _ parts: Parts, seal: UInt32, _ padding: Int
+        _ buffer: ByteBuffer, _ parts: Parts, metaCRC: UInt32, _ padding: Int
     ) -> Bool {
         let unused = UInt32(32 - 8 * padding)
-        if seal >> unused == parts.size >> unused { return true }
+        if metaCRC >> unused == parts.size >> unused { return true }
         guard hasSectorBoundaryAfterCookie(parts.offset),
             buffer.getInteger(at: parts.head.lowerBound, as: UInt64.self) != 0
         else { return false }
@@ -207,11 +211,11 @@ extension Record {
         torn.setInteger(UInt64(0), at: torn.readerIndex)
         let rest = buffer.writerIndex - parts.fields
         torn.writeImmutableBuffer(buffer.getSlice(at: parts.fields, length: rest) ?? ByteBuffer())
-        let left = Record.seal(
+        let left = Record.metaCRC(
             crc: CRC32C.checksum(torn.readableBytesSpan), isDelete: false, room: padding)
         // A tear that also takes the end of the time is left to the scanner, because no increment
-        // could change its seal.
-        return left >> unused == seal >> unused
+        // could change its metadata CRC.
+        return left >> unused == metaCRC >> unused
     }
 
     private static func crc(_ buffer: ByteBuffer, _ parts: Parts) -> UInt32 {

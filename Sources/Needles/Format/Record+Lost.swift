@@ -34,7 +34,7 @@ extension Record {
 extension DataFile {
     /// Returns the fingerprint stored in a lost file's envelope, or `nil` for any other record.
     func lostFingerprint(in frame: RecordFrame) throws(NeedleError) -> UInt64? {
-        guard frame.isSealed, frame.data.count == Record.lostLength else { return nil }
+        guard frame.hasMetaCRC, frame.data.count == Record.lostLength else { return nil }
         var data = try readBuffer(file, at: frame.data.lowerBound, count: Record.lostLength)
         guard
             let (first, fingerprint, inverse, last) = data.readMultipleIntegers(

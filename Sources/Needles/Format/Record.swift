@@ -90,17 +90,17 @@ enum Record {
             + UInt64(padding(size: size, version: version))
     }
 
-    /// Returns the seal: a checksum of a record's metadata that weed stores in the padding.
+    /// Returns the metadata CRC: a checksum of a record's metadata that weed stores in the padding.
     ///
     /// The format's own checksum covers only the data, so it misses a torn write that corrupts the
     /// cookie, key, flags or name. `crc` is the CRC-32C of everything but data and padding. If
-    /// `room`, the padding length, is at least four bytes, the seal is `crc`, inverted for a delete
-    /// to distinguish it from an empty file. Other readers ignore the padding.
+    /// `room`, the padding length, is at least four bytes, the metadata CRC is `crc`, inverted for
+    /// a delete to distinguish it from an empty file. Other readers ignore the padding.
     ///
-    /// Shorter padding holds a truncated seal, which a torn record may match by chance. The writer
-    /// can avoid a match by adjusting the append time, but only if the CRC is hashed before it is
-    /// truncated. A plain CRC is linear, so a match would depend on the lost bytes alone.
-    static func seal(crc: UInt32, isDelete: Bool, room: Int) -> UInt32 {
+    /// Shorter padding holds a truncated metadata CRC, which a torn record may match by chance. The
+    /// writer can avoid a match by adjusting the append time, but only if the CRC is hashed before
+    /// it is truncated. A plain CRC is linear, so a match would depend on the lost bytes alone.
+    static func metaCRC(crc: UInt32, isDelete: Bool, room: Int) -> UInt32 {
         if room >= 4 { return isDelete ? ~crc : crc }
         // Multiplication spreads low bits upwards, and the shifted XOR spreads high bits downwards.
         var word = crc
@@ -109,13 +109,13 @@ enum Record {
         return word ^ word >> 16
     }
 
-    /// Adds a seal to an empty file written by SeaweedFS, to distinguish it from a delete.
+    /// Adds a metadata CRC to an empty file written by SeaweedFS, to distinguish it from a delete.
     static func markEmpty(in buffer: inout ByteBuffer, at index: Int, version: UInt8) {
         let start = buffer.readerIndex + index
         let length = RecordHeader.length + footerLength(version)
         guard let covered = buffer.getSlice(at: start, length: length) else { return }
         let crc = CRC32C.checksum(covered.readableBytesSpan)
-        buffer.setInteger(seal(crc: crc, isDelete: false, room: 4), at: start + length)
+        buffer.setInteger(metaCRC(crc: crc, isDelete: false, room: 4), at: start + length)
     }
 
     /// The smallest unit that a disk writes atomically.

@@ -13,8 +13,8 @@ struct RecordFrame {
     let checksum: UInt32
     /// Append time, unix nanoseconds; 0 before version 3.
     let appendedAt: UInt64
-    /// Whether the frame matches its seal, the metadata checksum in the record's padding.
-    let isSealed: Bool
+    /// Whether the frame matches its metadata CRC in the record's padding.
+    let hasMetaCRC: Bool
     /// Whether the record is an ``Envelope``, the stand-in for a damaged or lost file.
     let isEnvelope: Bool
 
@@ -22,7 +22,7 @@ struct RecordFrame {
     static let envelopeFlags: UInt8 = 0x40
 }
 
-/// Encodes an envelope: a sealed record with a deliberately wrong data checksum.
+/// Encodes an envelope: a record with a metadata CRC and a deliberately wrong data checksum.
 ///
 /// An envelope stands in for a damaged or lost file, so that reading the file remains an error.
 struct Envelope {
@@ -78,39 +78,39 @@ extension DataFile {
         else { return nil }
         let crc = CRC32C.checksum(
             part.readableBytesSpan, continuing: CRC32C.checksum(head.readableBytesSpan))
-        let isSealed = rest.readableBytesView.dropFirst(covered)
+        let hasMetaCRC = rest.readableBytesView.dropFirst(covered)
             .elementsEqual(DataFile.padding(crc: crc, room: room))
         return RecordFrame(
             header: header, data: start..<start + UInt64(dataLength),
             fields: rest.getSlice(at: 0, length: fields).flatMap { RecordFields($0) },
             checksum: checksum,
             appendedAt: version == 3 ? rest.getInteger(at: fields + 4, as: UInt64.self) ?? 0 : 0,
-            isSealed: isSealed,
-            isEnvelope: isSealed && fields == 1
+            hasMetaCRC: hasMetaCRC,
+            isEnvelope: hasMetaCRC && fields == 1
                 && rest.getInteger(at: 0, as: UInt8.self) == RecordFrame.envelopeFlags)
     }
 
     fileprivate static func padding(crc: UInt32, room: Int) -> [UInt8] {
-        let seal = Record.seal(crc: crc, isDelete: false, room: room)
-        return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: seal >> (24 - 8 * $0)) : 0 }
+        let metaCRC = Record.metaCRC(crc: crc, isDelete: false, room: room)
+        return (0..<room).map { $0 < 4 ? UInt8(truncatingIfNeeded: metaCRC >> (24 - 8 * $0)) : 0 }
     }
 
     /// Returns whether corruption could have flipped exactly `bits` in the record's stored cookie.
     func isCookieDamaged(_ entry: IndexEntry, by bits: UInt32) -> Bool {
         // An envelope copies its cookie from a damaged header, so any bit may be wrong.
-        (try? sealFault(entry))?.cookieChange == bits
+        (try? metaCRCFault(entry))?.cookieChange == bits
             || (try? frame(at: entry.offset))?.isEnvelope == true
     }
 
-    /// Returns the frame of a damaged record if its seal confirms the key and size.
-    func sealedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
-        guard let frame = try frame(at: entry.offset), frame.isSealed, frame.header.id == key,
+    /// Returns the frame of a damaged record if its metadata CRC confirms the key and size.
+    func verifiedFrame(of key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> RecordFrame? {
+        guard let frame = try frame(at: entry.offset), frame.hasMetaCRC, frame.header.id == key,
             frame.header.size == entry.size
         else { return nil }
         return frame
     }
 
-    /// Writes an envelope at `offset` for a damaged file whose own header or seal cannot be
+    /// Writes an envelope at `offset` for a damaged file whose own header or metadata CRC cannot be
     /// trusted.
     ///
     /// The envelope's data is the damaged record, so no byte is discarded. Reads fail on its wrong

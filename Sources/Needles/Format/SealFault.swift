@@ -1,13 +1,15 @@
 internal import Bytes
 internal import Platform
 
-/// A mismatch between a record's four-byte seal and the checksum of the bytes that it covers.
+/// A mismatch between a record's four-byte metadata CRC and the checksum of the bytes that it
+/// covers.
 ///
-/// The seal is a metadata checksum stored in the padding. A mismatch alone does not prove
+/// The metadata CRC is stored in the padding. A mismatch alone does not prove
 /// corruption, because another program may have written the padding or changed the append time. It
 /// counts as corruption only if a change of one byte, or of the cookie, explains it exactly.
-struct SealFault {
-    /// The maximum length of sealed metadata for which one changed byte may explain a mismatch.
+struct MetaCRCFault {
+    /// The maximum length of checksummed metadata for which one changed byte may explain a
+    /// mismatch.
     ///
     /// For longer metadata only one changed bit is accepted, to keep false matches rare.
     private static let bytewiseLength = 1024
@@ -17,43 +19,44 @@ struct SealFault {
     private(set) var changedByte: (index: Int, bits: UInt8)?
     /// The cookie bits that must have flipped, assuming that only the cookie was changed.
     let cookieChange: UInt32
-    /// Whether one byte of the seal itself was changed.
-    let isInSeal: Bool
-    /// Whether one changed byte, covered or in the seal, explains the mismatch.
-    var isOneByte: Bool { changedByte != nil || isInSeal }
+    /// Whether one byte of the metadata CRC itself was changed.
+    let isInMetaCRC: Bool
+    /// Whether one changed byte, covered or in the metadata CRC, explains the mismatch.
+    var isOneByte: Bool { changedByte != nil || isInMetaCRC }
 
-    /// Analyzes the difference between `seal` and `expected`, the checksum of `length` bytes.
+    /// Analyzes the difference between `metaCRC` and `expected`, the checksum of `length` bytes.
     ///
-    /// Returns `nil` if they are equal. Also returns `nil` if `seal` is 0 or the record's `size`,
-    /// because SeaweedFS leaves those values in the padding.
-    init?(seal: UInt32, expected: UInt32, length: Int, size: UInt32) {
-        guard seal != expected, seal != size, seal != 0 else { return nil }
+    /// Returns `nil` if they are equal. Also returns `nil` if `metaCRC` is 0 or the record's
+    /// `size`, because SeaweedFS leaves those values in the padding.
+    init?(metaCRC: UInt32, expected: UInt32, length: Int, size: UInt32) {
+        guard metaCRC != expected, metaCRC != size, metaCRC != 0 else { return nil }
         // CRC-32C is linear, so running it backwards over the difference recovers the change.
-        var change = seal ^ expected
-        isInSeal = change >> UInt32(change.trailingZeroBitCount & ~7) < 256
+        var change = metaCRC ^ expected
+        isInMetaCRC = change >> UInt32(change.trailingZeroBitCount & ~7) < 256
         for index in (0..<length).reversed() {
             for _ in 0..<8 {
-                change = change >> 31 == 1 ? (change ^ SealFault.polynomial) << 1 | 1 : change << 1
+                change =
+                    change >> 31 == 1 ? (change ^ MetaCRCFault.polynomial) << 1 | 1 : change << 1
             }
-            if change < 256, length <= SealFault.bytewiseLength || change.nonzeroBitCount == 1 {
+            if change < 256, length <= MetaCRCFault.bytewiseLength || change.nonzeroBitCount == 1 {
                 changedByte = (index, UInt8(change))
             }
         }
         cookieChange = change.byteSwapped
     }
 
-    /// The result of checking a record's header and fields against its seal.
+    /// The result of checking a record's header and fields against its metadata CRC.
     enum Check {
-        /// The seal has at least two bytes and matches.
+        /// The metadata CRC has at least two bytes and matches.
         case confirmed
         /// The padding was written by SeaweedFS, or is too short to be conclusive.
         case unknown
-        case broken(SealFault)
+        case broken(MetaCRCFault)
 
-        var fault: SealFault? { if case .broken(let fault) = self { fault } else { nil } }
+        var fault: MetaCRCFault? { if case .broken(let fault) = self { fault } else { nil } }
     }
 
-    /// Checks the seal of a record, given everything except its data.
+    /// Checks the metadata CRC of a record, given everything except its data.
     ///
     /// `head` has the bytes before the data. `rest` has the bytes after it, including the padding.
     static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
@@ -65,20 +68,22 @@ struct SealFault {
         let crc = CRC32C.checksum(
             rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
         guard padding >= 4 else {
-            // The padding has room for only two or three seal bytes. Read the record's last four
-            // bytes, and mask out those that precede the padding.
+            // The padding has room for only two or three metadata CRC bytes. Read the record's last
+            // four bytes, and mask out those that precede the padding.
             let stored = rest.getInteger(at: rest.writerIndex - 4, as: UInt32.self) ?? 0
             let spare = UInt32(32 - 8 * padding)
-            let seal = Record.seal(crc: crc, isDelete: false, room: padding)
-            return stored & (.max >> spare) == seal >> spare ? .confirmed : .unknown
+            let metaCRC = Record.metaCRC(crc: crc, isDelete: false, room: padding)
+            return stored & (.max >> spare) == metaCRC >> spare ? .confirmed : .unknown
         }
-        let seal = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self) ?? 0
-        guard seal != crc else { return .confirmed }
-        return SealFault(seal: seal, expected: crc, length: head.byteCount + length, size: size)
-            .map(Check.broken) ?? .unknown
+        let metaCRC = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self) ?? 0
+        guard metaCRC != crc else { return .confirmed }
+        return MetaCRCFault(
+            metaCRC: metaCRC, expected: crc, length: head.byteCount + length, size: size
+        )
+        .map(Check.broken) ?? .unknown
     }
 
-    /// Checks the seal of the complete record at the start of the buffer `record`.
+    /// Checks the metadata CRC of the complete record at the start of the buffer `record`.
     static func check(record: ByteBuffer, size: UInt32, dataLength: Int, version: UInt8) -> Check {
         let headLength = RecordHeader.length + (size > 0 ? 4 : 0)
         let start = headLength + dataLength
@@ -92,16 +97,16 @@ struct SealFault {
             version: version)
     }
 
-    /// Returns whether the `stored` cookie is the `sealed` (original) one with some bytes zeroed.
-    static func isZeroed(_ stored: UInt32, of sealed: UInt32) -> Bool {
-        stored != sealed
+    /// Returns whether the `stored` cookie is the `verified` (original) one with some bytes zeroed.
+    static func isZeroed(_ stored: UInt32, of verified: UInt32) -> Bool {
+        stored != verified
             && stride(from: 0, to: 32, by: 8).allSatisfy {
-                stored >> $0 & 255 == 0 || (stored ^ sealed) >> $0 & 255 == 0
+                stored >> $0 & 255 == 0 || (stored ^ verified) >> $0 & 255 == 0
             }
     }
 
-    /// The description of a seal mismatch in error messages.
-    static let text = "a header or field that does not match the seal"
+    /// The description of a metadata CRC mismatch in error messages.
+    static let text = "a header or field that does not match the metadata CRC"
 
     /// Returns the header with the changed byte restored, if that byte is in the cookie or key.
     func corrected(_ header: RecordHeader) -> RecordHeader {

@@ -13,7 +13,7 @@ struct IndexEntry: Equatable {
     var isDeleted: Bool
     /// The storage for ``summary``, as an optional would add eight bytes to each entry.
     private var hasSummary = false
-    private var storedSummary = RecordSummary(fingerprint: 0, stamp: 0)
+    private var storedSummary = RecordSummary(fingerprint: 0, appendTime: 0)
 
     /// The file's fingerprint and append time; `nil` if the index has none or the lookup did not
     /// load them.
@@ -21,7 +21,7 @@ struct IndexEntry: Equatable {
         get { hasSummary ? storedSummary : nil }
         set {
             hasSummary = newValue != nil
-            storedSummary = newValue ?? RecordSummary(fingerprint: 0, stamp: 0)
+            storedSummary = newValue ?? RecordSummary(fingerprint: 0, appendTime: 0)
         }
     }
 

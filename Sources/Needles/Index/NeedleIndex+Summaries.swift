@@ -116,7 +116,7 @@ extension NeedleIndex {
     /// Durably stores summaries in key order, skipping entries that have changed meanwhile.
     func storeSummaries(_ summarized: [KeyedEntry]) throws(NeedleError) {
         defer { noteChanged(summarized) }
-        defer { stamp() }
+        defer { markTrusted() }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
                 var writer = try EntryWriter(self, transaction.reading)

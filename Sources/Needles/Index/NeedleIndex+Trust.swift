@@ -7,8 +7,8 @@ internal import Synchronization
 ///
 /// LMDB has no page checksums, and a copy taken during writes mixes pages of several transactions.
 /// Verifying every index at startup would be too slow. Instead, each commit saves the index file's
-/// ctime, which programs cannot set, as the mtime of the lock file. This saved time is the *index
-/// stamp*. An index that does not match its index stamp is
+/// ctime, which programs cannot set, as the mtime of the lock file. This saved time is the *trust
+/// mark*. An index that does not match its trust mark is
 /// verified in full, once.
 extension NeedleIndex {
     /// The key in the `meta` table of the entry sum: the sum of the hashes of all index entries.
@@ -17,7 +17,7 @@ extension NeedleIndex {
     /// checkpoint's checksum, and ignored if that checksum no longer matches.
     private static let entrySumKey: UInt64 = 1
 
-    /// Opens an existing index, and verifies it unless its ctime matches the index stamp.
+    /// Opens an existing index, and verifies it unless its ctime matches the trust mark.
     static func openVerified(volume: VolumeID, path: String) throws(NeedleError) -> NeedleIndex {
         let changed = times(of: path)?.changed
         let isUntouched = changed != nil && changed.map(note) == times(of: path + "-lock")?.modified
@@ -28,20 +28,20 @@ extension NeedleIndex {
             index.close()
             throw error
         }
-        index.stamp()
+        index.markTrusted()
         return index
     }
 
-    /// Writes the index stamp, to record that the file is valid in its current state.
+    /// Writes the trust mark, to record that the file is valid in its current state.
     ///
-    /// This is best effort: without an index stamp, the next startup verifies the file.
-    func stamp() {
-        if let changed = NeedleIndex.stamp(path) { stamped.withLock { $0 = changed } }
+    /// This is best effort: without a trust mark, the next startup verifies the file.
+    func markTrusted() {
+        if let changed = NeedleIndex.markTrusted(path) { markedAt.withLock { $0 = changed } }
     }
 
-    /// Writes the index stamp of the file at `path`, and returns the ctime that it stands for.
+    /// Writes the trust mark of the file at `path`, and returns the ctime that it stands for.
     @discardableResult
-    static func stamp(_ path: String) -> FileTime? {
+    static func markTrusted(_ path: String) -> FileTime? {
         guard let changed = times(of: path)?.changed else { return nil }
         let lock = path + "-lock"
         let time = timespec(tv_sec: NeedleIndex.note(changed).seconds, tv_nsec: changed.nanoseconds)
@@ -51,19 +51,19 @@ extension NeedleIndex {
         return changed
     }
 
-    /// Writes the index stamp again, provided that the index has not changed since the last one.
+    /// Writes the trust mark again, provided that the index has not changed since the last one.
     ///
     /// Another process that reads the index modifies the lock file, and so overwrites the mtime
-    /// that holds the index stamp.
-    func renewStamp() {
-        guard let last = stamped.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
+    /// that holds the trust mark.
+    func renewTrustMark() {
+        guard let last = markedAt.withLock({ $0 }), NeedleIndex.times(of: path)?.changed == last
         else {
             return
         }
-        stamp()
+        markTrusted()
     }
 
-    /// Returns the index stamp for a ctime: the time one minute earlier.
+    /// Returns the trust mark for a ctime: the time one minute earlier.
     ///
     /// Without the offset, an index and lock file that were copied together could match by
     /// accident.

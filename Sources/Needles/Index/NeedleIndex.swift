@@ -26,8 +26,8 @@ final class NeedleIndex: Sendable {
     private let isReader: Bool
     let entries: Table
     let meta: Table
-    /// The file's ctime when it was last known to be valid; see ``stamp()``.
-    let stamped = Mutex<FileTime?>(nil)
+    /// The file's ctime when it was last known to be valid; see ``markTrusted()``.
+    let markedAt = Mutex<FileTime?>(nil)
     /// Entries whose ``RecordSummary`` is kept in memory, because the index could not be written.
     let unsavedSummaries = Mutex<[NeedleKey: IndexEntry]>([:])
     /// The keys that an ``IndexMirror`` has to copy again; `nil` without a mirror.
@@ -167,7 +167,7 @@ final class NeedleIndex: Sendable {
         defer {
             noteChanged(changes)
             if checkpoint != nil { environment.rest() }
-            stamp()
+            markTrusted()
         }
         defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
@@ -274,6 +274,6 @@ final class NeedleIndex: Sendable {
         // Read-only indexes share one open file, which is closed when the last of them is released.
         guard !isReader else { return }
         environment.close()
-        renewStamp()
+        renewTrustMark()
     }
 }

@@ -17,7 +17,7 @@ struct SummaryRows {
         let found = try row(atOrAfter: key, cursor)
         position = (key, found)
         guard let row = found, row.key == key else { return nil }
-        let summary = RecordSummary(fingerprint: row.words.0, stamp: row.words.1)
+        let summary = RecordSummary(fingerprint: row.words.0, appendTime: row.words.1)
         return row.check == Self.check(key, entry, summary) ? summary : nil
     }
 
@@ -37,7 +37,7 @@ struct SummaryRows {
     static func row(_ key: NeedleKey, _ entry: IndexEntry) -> MetaRow? {
         entry.summary.map {
             MetaRow(
-                letter: letter, key: key, words: ($0.fingerprint, $0.stamp),
+                letter: letter, key: key, words: ($0.fingerprint, $0.appendTime),
                 check: check(key, entry, $0))
         }
     }
@@ -50,7 +50,7 @@ struct SummaryRows {
         mixer.add(entry.offset)
         mixer.add(UInt64(entry.size) << 8 | (entry.isDeleted ? 1 : 0))
         mixer.add(summary.fingerprint)
-        mixer.add(summary.stamp)
+        mixer.add(summary.appendTime)
         return UInt32(truncatingIfNeeded: mixer.value)
     }
 }

@@ -92,14 +92,16 @@ extension Volume {
         return .damaged(Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: found))
     }
 
-    /// Returns the listed damage if a client has asked for the file with the cookie that its seal has.
+    /// Returns the listed damage if a client has asked for the file with the cookie that its
+    /// metadata CRC has.
     ///
-    /// Some change of the cookie explains every wrong seal, so the record alone proves nothing.
+    /// Some change of the cookie explains every wrong metadata CRC, so the record alone proves
+    /// nothing.
     func provenCookieDamage(_ needle: StoredNeedle, _ entry: IndexEntry) -> Recovery.DamagedFile? {
-        guard let sealed = needle.sealedCookie,
+        guard let verified = needle.verifiedCookie,
             let file = state.withLock({ $0.damage[needle.id] })
         else { return nil }
-        return file.offset == entry.offset && file.cookie == sealed ? file : nil
+        return file.offset == entry.offset && file.cookie == verified ? file : nil
     }
 
     /// The message for a record that fails ``matchesIndex(_:_:in:_:)``.
@@ -108,8 +110,8 @@ extension Volume {
     /// Returns whether a record matches the fingerprint and append time in the index, or `true` if
     /// the index has none for it.
     ///
-    /// SeaweedFS records have no seal (a checksum of the metadata), so only this check detects
-    /// damage to their cookie or fields.
+    /// SeaweedFS records have no metadata CRC, so only this check
+    /// detects damage to their cookie or fields.
     func matchesIndex(
         _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile,
         _ summary: @autoclosure () -> RecordSummary?

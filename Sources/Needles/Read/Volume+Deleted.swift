@@ -29,13 +29,13 @@ extension Volume {
             guard let (needle, size) = try generation.data.outline(key, entry),
                 !needle.isExpired(at: wallSeconds)
             else { continue }
-            let stamp = entry.summary?.stamp ?? 0
+            let appendTime = entry.summary?.appendTime ?? 0
             files.append(
                 DeletedFile(
                     id: FileID(volume: id, key: key, cookie: needle.cookie), size: size,
                     name: needle.name.map { String(buffer: $0) } ?? "",
                     isChunkManifest: needle.isChunkManifest,
-                    deletedAt: stamp == 0 ? nil : stamp / 1_000_000_000))
+                    deletedAt: appendTime == 0 ? nil : appendTime / 1_000_000_000))
         }
         let next = entries.last.flatMap {
             entries.count < limit || $0.key == .max ? nil : $0.key + 1

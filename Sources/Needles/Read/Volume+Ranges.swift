@@ -62,7 +62,7 @@ extension Volume {
             let ranges = NeedleRanges(buffer, size: Int(entry.size))
         else { return nil }
         let data = generation.data
-        switch SealFault.check(
+        switch MetaCRCFault.check(
             record: buffer, size: entry.size, dataLength: ranges.data.count, version: data.version)
         {
         case .confirmed: return ranges

@@ -24,7 +24,7 @@ extension Volume {
         }
         do throws(NeedleError) {
             guard let needle = try generation.data.readCached(key, entry, for: self),
-                needle.isSealed || isSummaryInMemory(key)
+                needle.hasMetaCRC || isSummaryInMemory(key)
             else { return .wouldBlock }
             return try isReadable(needle, cookie, entry, in: generation.data)
                 ? .found(needle) : .notFound
@@ -94,20 +94,21 @@ extension Volume {
     private func isReadable(
         _ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry, in data: DataFile
     ) throws(NeedleError) -> Bool {
-        if let sealed = needle.sealedCookie,
-            sealed == cookie || provenCookieDamage(needle, entry) != nil
+        if let verified = needle.verifiedCookie,
+            verified == cookie || provenCookieDamage(needle, entry) != nil
         {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
-                found: SealFault.text)
+                found: MetaCRCFault.text)
         }
-        guard needle.isSealed || matchesIndex(needle.id, entry, in: data, data.summary(of: needle))
+        guard
+            needle.hasMetaCRC || matchesIndex(needle.id, entry, in: data, data.summary(of: needle))
         else {
             throw .damaged(
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
                 found: Volume.fingerprintFault)
         }
-        if needle.sealedCookie == nil, mayListDamage.load(ordering: .relaxed) {
+        if needle.verifiedCookie == nil, mayListDamage.load(ordering: .relaxed) {
             noteIntact(needle.id, at: entry.offset)
         }
         guard needle.accepts(cookie) else { return false }
@@ -165,7 +166,7 @@ extension Volume {
 
     /// Like ``isInMemory(_:)``, but for the key's ``RecordSummary``.
     ///
-    /// A read needs the summary's fingerprint to verify a record that has no seal.
+    /// A read needs the summary's fingerprint to verify a record that has no metadata CRC.
     func isSummaryInMemory(_ key: NeedleKey) -> Bool {
         guard environment.monitor != nil else { return true }
         let index = state.withLock { $0.tally == nil ? nil : $0.generation.index }

@@ -136,7 +136,7 @@ extension Recovery {
             case .record(let record):
                 guard record.doubt == .key else { continue }
                 walk.unreadable.append(record.offset..<record.end)
-                noteGap(record.offset..<record.end, SealFault.text, &walk)
+                noteGap(record.offset..<record.end, MetaCRCFault.text, &walk)
             case .damage(let damage):
                 note(damage, isLast: cursor.isAtEnd, isOwn: start.unsynced?.isOwn == true, &walk)
             }
@@ -158,7 +158,7 @@ extension Recovery {
             walk.unreadable.append(range)
             walk.note(file.key, DamagedFile(cookie: file.cookie, offset: offset, found: reason))
             walk.damages.append("\(found); it is a record of file \(file)")
-            if record.isKeyInDoubt { noteGap(range, SealFault.text, &walk) }
+            if record.isKeyInDoubt { noteGap(range, MetaCRCFault.text, &walk) }
         case .gap where !isLast:
             walk.unreadable.append(range)
             noteGap(range, reason, &walk)

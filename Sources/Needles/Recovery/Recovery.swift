@@ -287,7 +287,7 @@ struct Recovery {
             builder = IndexBuilder(index: index, data: data, from: nil)
             walk = try walkWholeFile(to: length, into: &builder)
             if walk.end == data.baseSize {
-                // A rebase always writes a tail. Without it, deleted files would come back.
+                // A rebase always writes an appendix. Without it, deleted files would come back.
                 walk.gaps.append(walk.end..<walk.end + data.length(size: 0))
                 walk.damages.append("volume \(volume): its changes since the encoding are missing")
             }

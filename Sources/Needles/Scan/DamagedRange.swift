@@ -25,7 +25,7 @@ struct DamagedRange {
     /// The damaged record, if the range is one.
     var record: DamagedRecord? { if case .record(let record) = kind { record } else { nil } }
 
-    /// The damaged record, if its seal proves that no other key is affected.
+    /// The damaged record, if its metadata CRC proves that no other key is affected.
     var confirmedRecord: DamagedRecord? { record?.isKeyConfirmed == true ? record : nil }
 
     /// Returns the error to throw if the caller cannot skip this damage.

@@ -23,18 +23,18 @@ struct RecordCursor: Sendable {
             }
         }
 
-        /// Returns the record, or throws if it is damaged or its seal (metadata checksum) is
+        /// Returns the record, or throws if it is damaged or its metadata CRC is
         /// broken.
         ///
         /// Use this for records that weed has just written.
-        func sealedRecord(in volume: VolumeID) throws(NeedleError) -> ScannedRecord {
+        func verifiedRecord(in volume: VolumeID) throws(NeedleError) -> ScannedRecord {
             switch self {
             case .damage(let damage): throw damage.error(in: volume)
             case .record(let record):
-                guard record.seal == .broken else { return record }
+                guard record.metaCRC == .broken else { return record }
                 throw .damaged(
                     volume, offset: record.offset, expected: "a needle",
-                    found: "a header or fields that do not match their seal")
+                    found: "a header or fields that do not match their metadata CRC")
             }
         }
     }
@@ -42,7 +42,7 @@ struct RecordCursor: Sendable {
     /// The end of a data file that no index covers, where a power failure may have torn records.
     struct Unsynced {
         let start: UInt64
-        /// Whether weed wrote all of those records, so that each must have a seal.
+        /// Whether weed wrote all of those records, so that each must have a metadata CRC.
         let isOwn: Bool
         /// The latest append time of the records before `start`.
         let lastAppend: UInt64
@@ -62,8 +62,8 @@ struct RecordCursor: Sendable {
     static let bytesPerBatch: UInt64 = 64 << 20
     /// The number of records in a row whose unknown padding suggests damage.
     ///
-    /// One damaged range can break the seals of two neighbours and leave the data of both intact.
-    /// A longer run is the padding of another program.
+    /// One damaged range can break the metadata CRCs of two neighbours and leave the data of both
+    /// intact. A longer run is the padding of another program.
     private static let longestBrokenRun = 2
 
     private var scanner: RecordScanner
@@ -72,8 +72,9 @@ struct RecordCursor: Sendable {
     private let emptyFiles: EmptyFiles
     /// The gap after the damaged record that was returned last.
     private var pendingGap: DamagedRange?
-    /// Whether the last intact record had a valid seal, or only damage precedes the position.
-    private var followsSeal = false
+    /// Whether the last intact record had a valid metadata CRC, or only damage precedes the
+    /// position.
+    private var followsMetaCRC = false
     /// The number of intact records with unknown padding since the last known one.
     private var brokenRun = 0
     private var lastAppend: UInt64
@@ -117,7 +118,7 @@ struct RecordCursor: Sendable {
     private var isAtFirstRecord: Bool {
         position == data.firstLocalRecord || position == data.superBlock.firstRecord
     }
-    private var expectsSeal: Bool { followsSeal || scanner.rejectsBrokenSeals }
+    private var expectsMetaCRC: Bool { followsMetaCRC || scanner.rejectsWrongMetaCRCs }
 
     /// Returns the next record or damaged range and advances past it, or returns `nil` at the end.
     ///
@@ -127,13 +128,14 @@ struct RecordCursor: Sendable {
     ) throws(NeedleError) -> Step? {
         if let volume, volume.state.withLock({ $0.isClosed }) { throw .closed(volume.id) }
         if let gap = pendingGap.take() { return pass(gap) }
-        scanner.rejectsBrokenSeals = isUnsynced && unsynced?.isOwn == true
+        scanner.rejectsWrongMetaCRCs = isUnsynced && unsynced?.isOwn == true
         switch try scanner.next() {
         case .end: return nil
         case .record(let record): return .record(interpret(record))
         case .damage(let reason):
-            // No earlier record shows whether the first ones had seals, so they may have had them.
-            if isAtFirstRecord { followsSeal = true }
+            // No earlier record shows whether the first ones had metadata CRCs, so they may have
+            // had them.
+            if isAtFirstRecord { followsMetaCRC = true }
             return pass(try classify(reason, within: boundaries(position)))
         }
     }
@@ -173,11 +175,11 @@ struct RecordCursor: Sendable {
     /// Reads the last damage again, and continues after its record if a writer has completed it.
     mutating func retry(_ damage: DamagedRange) throws(NeedleError) -> ScannedRecord? {
         let length = try disk { () throws(DiskError) in try data.file.length() }
-        let isStrict = scanner.rejectsBrokenSeals
+        let isStrict = scanner.rejectsWrongMetaCRCs
         var fresh = RecordScanner(
-            data, from: damage.range.lowerBound, to: length, rejectsBrokenSeals: isStrict)
+            data, from: damage.range.lowerBound, to: length, rejectsWrongMetaCRCs: isStrict)
         guard case .record(let record) = try fresh.next() else { return nil }
-        scanner = RecordScanner(data, from: record.end, to: end, rejectsBrokenSeals: isStrict)
+        scanner = RecordScanner(data, from: record.end, to: end, rejectsWrongMetaCRCs: isStrict)
         pendingGap = nil
         return interpret(record)
     }
@@ -206,21 +208,21 @@ struct RecordCursor: Sendable {
     /// Adds what an intact record does not show by itself.
     private mutating func interpret(_ scanned: ScannedRecord) -> ScannedRecord {
         var record = scanned
-        // The last record may lack its padding, and then it has no seal to say what it is.
-        if record.isDelete, record.seal != .own || record.end > end {
+        // The last record may lack its padding, and then it has no metadata CRC to say what it is.
+        if record.isDelete, record.metaCRC != .own || record.end > end {
             record.isDelete = !emptyFiles.contains(record.offset)
         }
-        let isKnown = record.seal != .broken || record.hasZeroPadding
+        let isKnown = record.metaCRC != .broken || record.hasZeroPadding
         // No master assigns the key 0, so other padding does not explain that.
-        if expectsSeal || record.header.id == 0, record.fault?.isInSeal == false {
+        if expectsMetaCRC || record.header.id == 0, record.fault?.isInMetaCRC == false {
             record.doubt = .key
         } else if !isKnown, brokenRun < Self.longestBrokenRun {
             record.doubt = .metadata
         }
-        followsSeal = record.seal == .own
+        followsMetaCRC = record.metaCRC == .own
         // A few bytes of other padding often look like SeaweedFS's by chance.
         let isLong = Record.padding(size: record.header.size, version: data.version) >= 4
-        if !isKnown { brokenRun += 1 } else if followsSeal || isLong { brokenRun = 0 }
+        if !isKnown { brokenRun += 1 } else if followsMetaCRC || isLong { brokenRun = 0 }
         if record.appendedAt <= Counts.latestTime {
             lastAppend = max(lastAppend, record.appendedAt)
         }
@@ -241,7 +243,7 @@ struct RecordCursor: Sendable {
         var mayBeTorn: Bool?
         if let found = record {
             let isTorn =
-                isUnsynced || found.evidence != .seal ? try scanner.mayBeTorn(found) : false
+                isUnsynced || found.evidence != .metaCRC ? try scanner.mayBeTorn(found) : false
             if !isTorn, found.evidence != .header {
                 _ = scanner.takeTorn(before: start)
                 (damage.range, damage.kind) = (start..<found.end, .record(found))
@@ -275,7 +277,7 @@ struct RecordCursor: Sendable {
             record.isKeyConfirmed || record.end == known?.recordEnd ?? record.end
         else { return nil }
         if !record.isKeyConfirmed, emptyFiles.contains(position) { record.isDelete = false }
-        if !expectsSeal { record.isKeyInDoubt = false }
+        if !expectsMetaCRC { record.isKeyInDoubt = false }
         return record
     }
 

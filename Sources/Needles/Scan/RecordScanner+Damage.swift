@@ -12,16 +12,19 @@ struct DamagedRecord {
     let evidence: Evidence
     /// Whether the record deletes its key.
     var isDelete: Bool
-    /// Whether the seal (the metadata checksum in the padding) matches the reconstructed header.
+    /// Whether the metadata CRC matches the reconstructed
+    /// header.
     var isKeyConfirmed: Bool
-    /// Whether the seal is wrong even with the corrected size, so this may be any file's record.
+    /// Whether the metadata CRC is wrong even with the corrected size, so this may be any file's
+    /// record.
     var isKeyInDoubt = false
-    /// The header and fields, if they match the seal as they are stored, and only the data is wrong.
-    var sealedFrame: RecordFrame?
+    /// The header and fields, if they match the metadata CRC as they are stored, and only the data
+    /// is wrong.
+    var verifiedFrame: RecordFrame?
 
     enum Evidence {
-        /// The seal confirms the header.
-        case seal
+        /// The metadata CRC confirms the header.
+        case metaCRC
         /// The data's checksum or the footer confirms the length.
         case length
         /// The only evidence is that record size and data size are consistent.
@@ -48,11 +51,11 @@ extension RecordScanner {
             return nil
         }
         guard data.version >= 2 else {
-            // Version 1 has no second length to compare, so only a full seal is evidence.
+            // Version 1 has no second length to compare, so only a full metadata CRC is evidence.
             let hasRoom = Record.padding(size: stored.size, version: data.version) >= 4
-            return hasRoom && fits(stored) ? try sealedWithData() : nil
+            return hasRoom && fits(stored) ? try verifiedWithData() : nil
         }
-        if let record = try sealedWithoutData(stored) { return record }
+        if let record = try verifiedWithoutData(stored) { return record }
         var header = stored
         if let size = try sizeByChecksum(at: position) { header.size = size }
         if header.size > 0, fits(header), let (_, length) = try dataRange(position, header),
@@ -60,20 +63,20 @@ extension RecordScanner {
         {
             if header.size != stored.size {
                 var record = damaged(header, .length)
-                record.isKeyConfirmed = footer.seal == .own
+                record.isKeyConfirmed = footer.metaCRC == .own
                 record.isKeyInDoubt = footer.fault != nil
                 return record
             }
-            if footer.seal == .own { return try sealedWithData() ?? damaged(header, .seal) }
+            if footer.metaCRC == .own { return try verifiedWithData() ?? damaged(header, .metaCRC) }
             if let fault = footer.fault, fault.changedByte != nil {
-                return damaged(fault.corrected(header), .seal)
+                return damaged(fault.corrected(header), .metaCRC)
             }
             return damaged(header, isPossible(footer.time) ? .length : .header)
         }
         if header.size > 0, fits(header), try hasChangedDataSize(header) {
             return damaged(header, .length)
         }
-        return try unsealedWithoutData(stored)
+        return try unverifiedWithoutData(stored)
     }
 
     /// Whether the file ends inside the record at the position.
@@ -94,14 +97,14 @@ extension RecordScanner {
     {
         DamagedRecord(
             offset: position, header: header, length: data.length(size: header.size),
-            evidence: evidence, isDelete: header.size == 0, isKeyConfirmed: evidence == .seal)
+            evidence: evidence, isDelete: header.size == 0, isKeyConfirmed: evidence == .metaCRC)
     }
 
     /// Recognizes a record of which only the data is corrupt.
-    private func sealedWithData() throws(NeedleError) -> DamagedRecord? {
-        guard let frame = try data.frame(at: position), frame.isSealed else { return nil }
-        var record = damaged(frame.header, .seal)
-        record.sealedFrame = frame
+    private func verifiedWithData() throws(NeedleError) -> DamagedRecord? {
+        guard let frame = try data.frame(at: position), frame.hasMetaCRC else { return nil }
+        var record = damaged(frame.header, .metaCRC)
+        record.verifiedFrame = frame
         return record
     }
 
@@ -109,30 +112,31 @@ extension RecordScanner {
         time >= RecordScanner.earliestTime && time <= latestTime
     }
 
-    /// Recognizes a tombstone or empty file by its seal, even though its size field or one other
-    /// byte is corrupt.
-    private mutating func sealedWithoutData(
+    /// Recognizes a tombstone or empty file by its metadata CRC, even though its size field or one
+    /// other byte is corrupt.
+    private mutating func verifiedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
         let covered = RecordHeader.length + Record.footerLength(3)
         guard data.version == 3, let index = try load(position, covered + 4),
             var bytes = buffer.getSlice(at: index, length: covered),
-            let seal = buffer.getInteger(at: index + covered, as: UInt32.self)
+            let metaCRC = buffer.getInteger(at: index + covered, as: UInt32.self)
         else { return nil }
         bytes.setInteger(UInt32(0), at: bytes.readerIndex + RecordHeader.length - 4)
         let crc = CRC32C.checksum(bytes.readableBytesSpan)
         for isDelete in [true, false] {
             var header = stored
             header.size = 0
-            let expected = Record.seal(crc: crc, isDelete: isDelete, room: 4)
-            if seal != expected {
+            let expected = Record.metaCRC(crc: crc, isDelete: isDelete, room: 4)
+            if metaCRC != expected {
                 guard stored.size == 0,
-                    let fault = SealFault(seal: seal, expected: expected, length: covered, size: 0),
+                    let fault = MetaCRCFault(
+                        metaCRC: metaCRC, expected: expected, length: covered, size: 0),
                     fault.changedByte != nil
                 else { continue }
                 header = fault.corrected(header)
             }
-            var record = damaged(header, .seal)
+            var record = damaged(header, .metaCRC)
             record.isDelete = isDelete
             return record
         }
@@ -141,9 +145,9 @@ extension RecordScanner {
 
     /// Recognizes a SeaweedFS tombstone whose size field is corrupt.
     ///
-    /// SeaweedFS writes no seal, so the evidence is a plausible append time followed by zero
-    /// padding.
-    private mutating func unsealedWithoutData(
+    /// SeaweedFS writes no metadata CRC, so the evidence is a plausible append time followed by
+    /// zero padding.
+    private mutating func unverifiedWithoutData(
         _ stored: RecordHeader
     ) throws(NeedleError) -> DamagedRecord? {
         guard data.version == 3, stored.size > 0, let index = try load(position + 20, 12),
@@ -275,7 +279,7 @@ extension RecordScanner {
         let crc = try data.checksum(at: range.lowerBound, length: UInt64(range.count))
         if Record.isRight(stored: stored, for: crc) { return true }
         guard range.count <= RecordScanner.longestSearchedData,
-            let fault = SealFault(seal: stored, expected: crc, length: range.count, size: 0),
+            let fault = MetaCRCFault(metaCRC: stored, expected: crc, length: range.count, size: 0),
             let changed = fault.changedByte
         else { return false }
         // The changed byte may have been the only nonzero byte of a lost sector.
@@ -287,7 +291,7 @@ extension RecordScanner {
     /// crash.
     mutating func mayBeTorn(_ record: DamagedRecord) throws(NeedleError) -> Bool {
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
-        guard record.evidence != .seal, try hasZeroEdge(at: record.offset, length: record.length)
+        guard record.evidence != .metaCRC, try hasZeroEdge(at: record.offset, length: record.length)
         else { return false }
         return try data.isZero(from: record.end, to: end)
     }

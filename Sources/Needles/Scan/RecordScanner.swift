@@ -18,36 +18,37 @@ struct ScannedRecord {
     var isDelete = false
     /// Whether the record shows signs of a torn write; they are conclusive only if weed wrote it.
     var isTorn = false
-    var seal = RecordSeal.foreign
-    /// How a broken seal differs from the expected value; known only if all four of its bytes are
-    /// stored.
-    var fault: SealFault?
+    var metaCRC = MetaCRC.foreign
+    /// How a broken metadata CRC differs from the expected value; known only if all four of its
+    /// bytes are stored.
+    var fault: MetaCRCFault?
     /// Whether the padding has only zeros, as SeaweedFS's Rust server writes it.
     var hasZeroPadding = false
-    /// What a broken seal calls into question; ``RecordCursor`` sets it.
+    /// What a broken metadata CRC calls into question; ``RecordCursor`` sets it.
     var doubt: Doubt?
     var lifetime: Lifetime?
 
-    /// The meaning of a broken seal among records whose padding is known.
+    /// The meaning of a broken metadata CRC among records whose padding is known.
     enum Doubt {
         /// The header or a field may have changed, or only the padding.
         case metadata
-        /// A full seal shows that several bytes have changed, so this may be any file's record.
+        /// A full metadata CRC shows that several bytes have changed, so this may be any file's
+        /// record.
         case key
     }
 
     var end: UInt64 { offset + length }
 }
 
-/// The state of the seal, a metadata checksum that weed stores in a record's padding.
+/// The state of the metadata CRC, which weed stores in a record's padding.
 ///
-/// See ``Record/seal(crc:isDelete:room:)``.
-enum RecordSeal: Equatable {
-    /// A valid seal: weed wrote the record, and its header and fields are intact.
+/// See ``Record/metaCRC(crc:isDelete:room:)``.
+enum MetaCRC: Equatable {
+    /// A valid metadata CRC: weed wrote the record, and its header and fields are intact.
     case own
     /// The padding that SeaweedFS writes.
     case foreign
-    /// Neither a valid seal nor SeaweedFS's padding.
+    /// Neither a valid metadata CRC nor SeaweedFS's padding.
     case broken
 }
 
@@ -79,11 +80,11 @@ struct RecordScanner {
     private let version: UInt8
     /// Where the file ends for this scan.
     let end: UInt64
-    /// Whether to reject records whose seal shows a torn write.
+    /// Whether to reject records whose metadata CRC shows a torn write.
     ///
     /// This is safe only if weed or SeaweedFS wrote every record, because another program's padding
-    /// would look like a broken seal.
-    var rejectsBrokenSeals: Bool
+    /// would look like a broken metadata CRC.
+    var rejectsWrongMetaCRCs: Bool
     /// The offsets of the records rejected as torn.
     private var torn: [UInt64] = []
     /// Where the next record is expected.
@@ -92,10 +93,10 @@ struct RecordScanner {
     var buffer: ByteBuffer { window.buffer }
 
     init(
-        _ data: DataFile, from position: UInt64, to end: UInt64, rejectsBrokenSeals: Bool = false
+        _ data: DataFile, from position: UInt64, to end: UInt64, rejectsWrongMetaCRCs: Bool = false
     ) {
         (self.data, version) = (data, data.version)
-        self.rejectsBrokenSeals = rejectsBrokenSeals
+        self.rejectsWrongMetaCRCs = rejectsWrongMetaCRCs
         self.position = position
         self.end = end
     }
@@ -110,9 +111,9 @@ struct RecordScanner {
             if try rejects(record) {
                 return .damage(reason: "a partially written record")
             }
-            if record.fault?.changedByte != nil { return .damage(reason: SealFault.text) }
+            if record.fault?.changedByte != nil { return .damage(reason: MetaCRCFault.text) }
             position = record.end
-            if record.seal == .own { newestTime = max(newestTime, record.appendedAt) }
+            if record.metaCRC == .own { newestTime = max(newestTime, record.appendedAt) }
         }
         return step
     }
@@ -214,8 +215,9 @@ struct RecordScanner {
             case .record(let record) = try examine(offset)
         else { return nil }
         if version == 3 {
-            // Accept a future time if checksum and seal are valid: the clock may have been wrong.
-            let isProven = record.seal == .own && record.header.size > 0
+            // Accept a future time if checksum and metadata CRC are valid: the clock may have been
+            // wrong.
+            let isProven = record.metaCRC == .own && record.header.size > 0
             guard isProven || record.appendedAt <= until,
                 record.appendedAt >= RecordScanner.earliestTime,
                 try !rejects(record, since: since), record.fault?.changedByte == nil
@@ -275,9 +277,9 @@ struct RecordScanner {
             return .damage(reason: "checksum \(hex(footer.checksum)) over data of \(hex(crc))")
         }
         // Deletes have size 0, so a write whose size field was zeroed looks like a delete. Its data
-        // then lies where the append time and seal should be, which makes them invalid.
-        if header.size == 0, version == 3, footer.seal != .own,
-            footer.seal == .broken || !isPossible(footer.time),
+        // then lies where the append time and metadata CRC should be, which makes them invalid.
+        if header.size == 0, version == 3, footer.metaCRC != .own,
+            footer.metaCRC == .broken || !isPossible(footer.time),
             try sizeByChecksum(at: offset) != nil
         {
             return .damage(reason: "size 0 in a record with data")
@@ -286,41 +288,43 @@ struct RecordScanner {
             ScannedRecord(
                 offset: offset, header: header, length: length, checksum: footer.checksum,
                 dataChecksum: crc, appendedAt: footer.time,
-                isDelete: header.size == 0 && (footer.seal != .own || footer.isDelete),
+                isDelete: header.size == 0 && (footer.metaCRC != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
-                seal: footer.seal, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding,
+                metaCRC: footer.metaCRC, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding,
                 lifetime: footer.lifetime))
     }
 
     /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.
     ///
-    /// A torn write can zero the low bytes of the append time and the seal that follows. A zeroed
-    /// seal looks like SeaweedFS's padding, so the tear is detected from the time instead: the
-    /// zeroed bytes make it earlier than `since`, the earliest time that the record can have.
+    /// A torn write can zero the low bytes of the append time and the metadata CRC that follows. A
+    /// zeroed metadata CRC looks like SeaweedFS's padding, so the tear is detected from the time
+    /// instead: the zeroed bytes make it earlier than `since`, the earliest time that the record
+    /// can have.
     private mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
-        // Before version 3, a seal cannot be distinguished from SeaweedFS's padding.
-        guard rejectsBrokenSeals, version == 3 else { return false }
+        // Before version 3, a metadata CRC cannot be distinguished from SeaweedFS's padding.
+        guard rejectsWrongMetaCRCs, version == 3 else { return false }
         let time = record.appendedAt
         // Zeros followed by the end of another record can look like a SeaweedFS delete.
         let isImpossible =
-            record.header.size == 0 && record.seal == .foreign
+            record.header.size == 0 && record.metaCRC == .foreign
             && (time < RecordScanner.earliestTime || time > latestTime)
         let lost = UInt64(8 * (time.trailingZeroBitCount / 8))
-        let isCut = time < since && record.seal == .foreign && time | ((1 << lost) &- 1) >= since
+        let isCut = time < since && record.metaCRC == .foreign && time | ((1 << lost) &- 1) >= since
         if !(record.isTorn || isCut || isImpossible), try !hasTornMetadata(record) { return false }
         if torn.count < RecordScanner.rememberedTornRecords { torn.append(record.offset) }
         return true
     }
 
-    /// Returns whether what the seal covers was changed by a torn write, not by later corruption.
+    /// Returns whether what the metadata CRC covers was changed by a torn write, not by later
+    /// corruption.
     private mutating func hasTornMetadata(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        // A short seal matches up to one in 256 torn records by chance.
-        if record.seal == .own, Record.padding(size: record.header.size, version: version) < 4 {
+        // A short metadata CRC matches up to one in 256 torn records by chance.
+        if record.metaCRC == .own, Record.padding(size: record.header.size, version: version) < 4 {
             return try hasLostFields(record)
         }
-        guard record.seal == .broken else { return false }
+        guard record.metaCRC == .broken else { return false }
         if try hasLostSector(at: record.offset, size: record.header.size) { return true }
         guard record.fault?.isOneByte != true else { return false }
         return try hasZeroEdge(at: record.offset, length: record.length)
@@ -329,9 +333,9 @@ struct RecordScanner {
     struct Footer {
         var checksum: UInt32
         var time: UInt64
-        var seal: RecordSeal
+        var metaCRC: MetaCRC
         var isDelete: Bool
-        var fault: SealFault?
+        var fault: MetaCRCFault?
         var hasZeroPadding: Bool
         var lifetime: Lifetime?
 
@@ -344,20 +348,20 @@ struct RecordScanner {
         /// A write that lost the rest of its header after the cookie's sector looks like a delete.
         func isTorn(_ header: RecordHeader, at offset: UInt64, endsWithinFile: Bool) -> Bool {
             guard header.size == 0 else {
-                return seal == .foreign && header.cookie == 0
+                return metaCRC == .foreign && header.cookie == 0
                     && Record.hasSectorBoundaryAfterCookie(offset)
             }
-            if seal == .broken, fault?.isOneByte != true,
+            if metaCRC == .broken, fault?.isOneByte != true,
                 UInt32(truncatingIfNeeded: header.id) == 0,
                 Record.hasSectorBoundaryAfterCookie(offset)
             {
                 return true
             }
-            return !endsWithinFile || seal == .foreign && UInt32(truncatingIfNeeded: time) == 0
+            return !endsWithinFile || metaCRC == .foreign && UInt32(truncatingIfNeeded: time) == 0
         }
     }
 
-    /// Reads the checksum and append time of a record, and checks its seal.
+    /// Reads the checksum and append time of a record, and checks its metadata CRC.
     mutating func footer(
         _ offset: UInt64, _ header: RecordHeader, _ dataLength: UInt64
     ) throws(NeedleError) -> Footer? {
@@ -393,27 +397,29 @@ struct RecordScanner {
         let stored = Padding(bytes: window.number(at: rest, count: padding), count: padding)
         let isDelete =
             header.size == 0
-            && stored.begins(with: Record.seal(crc: crc, isDelete: true, room: width))
-        // weed never writes a short seal that equals SeaweedFS's padding. Such a match is therefore
-        // chance, and must not vouch for a record whose cookie and padding a tear has zeroed.
+            && stored.begins(with: Record.metaCRC(crc: crc, isDelete: true, room: width))
+        // weed never writes a short metadata CRC that equals SeaweedFS's padding. Such a match is
+        // therefore chance, and must not vouch for a record whose cookie and padding a tear has
+        // zeroed.
         let mayMatchByChance =
             header.cookie == 0 && version == 3 && width < 4 && padding == width
             && stored.begins(with: header.size)
         let isOwn =
             isDelete
             || !mayMatchByChance
-                && stored.begins(with: Record.seal(crc: crc, isDelete: false, room: width))
+                && stored.begins(with: Record.metaCRC(crc: crc, isDelete: false, room: width))
         let isForeign = !isOwn && stored.begins(with: header.size)
-        var fault: SealFault?
+        var fault: MetaCRCFault?
         if !isOwn, !isForeign, version == 3, padding >= 4 {
-            let seal = UInt32(window.number(at: rest, count: 4))
+            let metaCRC = UInt32(window.number(at: rest, count: 4))
             let faults = (header.size == 0 ? [~crc, crc] : [crc]).compactMap {
-                SealFault(seal: seal, expected: $0, length: headLength + covered, size: header.size)
+                MetaCRCFault(
+                    metaCRC: metaCRC, expected: $0, length: headLength + covered, size: header.size)
             }
             fault = faults.first { $0.isOneByte } ?? faults.first
         }
         return Footer(
-            checksum: checksum, time: time, seal: isOwn ? .own : isForeign ? .foreign : .broken,
+            checksum: checksum, time: time, metaCRC: isOwn ? .own : isForeign ? .foreign : .broken,
             isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0),
             lifetime: Lifetime(
                 fields: window.buffer.readableBytesSpan.extracting(index..<index + fields),

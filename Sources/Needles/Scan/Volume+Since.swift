@@ -62,8 +62,8 @@ extension Volume {
         while let step = try cursor.next() {
             guard case .damage(let damage) = step else { continue }
             // The other replica builds its index from these bytes. Damage is therefore acceptable
-            // only in a record whose seal (metadata checksum) still confirms its key.
-            if damage.record?.sealedFrame != nil { continue }
+            // only in a record whose metadata CRC still confirms its key.
+            if damage.record?.verifiedFrame != nil { continue }
             throw damage.error(in: id, advice: "use another replica, or compact the volume first")
         }
         return (snapshot, range)

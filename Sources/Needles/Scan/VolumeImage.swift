@@ -28,7 +28,7 @@ package final class VolumeImage: Sendable {
     package let fileCount: UInt64
     /// The files whose newest record is damaged, sorted by key.
     package let damaged: [FileID]
-    /// The damaged ranges that no seal attributes to a file, in ascending order.
+    /// The damaged ranges that no metadata CRC attributes to a file, in ascending order.
     package let gaps: [Range<UInt64>]
     /// The offset below which a record may have been superseded by a damaged one, or 0.
     package let doubtfulEnd: UInt64
@@ -73,7 +73,8 @@ package final class VolumeImage: Sendable {
                 if let record = damage.record, !record.isDelete {
                     damaged[record.header.id] = record.file(in: builder.data.volume)
                 }
-                // A restore overwrites files, so it relies on a key only if the seal confirms it.
+                // A restore overwrites files, so it relies on a key only if the metadata CRC
+                // confirms it.
                 guard let record = damage.confirmedRecord else {
                     if gaps.count < gapLimit { gaps.append(damage.range) }
                     doubtfulEnd = damage.range.upperBound

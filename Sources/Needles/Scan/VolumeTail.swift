@@ -62,7 +62,7 @@ public struct VolumeTail: Sendable {
                 newest = max(newest, record.appendedAt)
                 return record.offset..<record.end
             case .damage(let damage):
-                if damage.record?.sealedFrame == nil,
+                if damage.record?.verifiedFrame == nil,
                     following?.offset ?? 0 < damage.range.upperBound
                 {
                     following = try firstRecord(of: data, in: damage.range.upperBound..<end)
@@ -113,7 +113,7 @@ public struct VolumeTail: Sendable {
             guard let entry = try volume.locateRepairing(record.header.id)?.1, !entry.isDeleted,
                 entry.offset == record.offset
             else { return false }
-            if let frame = record.sealedFrame { return frame.appendedAt > since }
+            if let frame = record.verifiedFrame { return frame.appendedAt > since }
         }
         guard let next, next.appendedAt <= since else { return true }
         // The next record is not newer than `since`, so neither is the damaged one, unless a

@@ -45,7 +45,7 @@ struct DiskVerifier {
         return true
     }
 
-    /// Returns whether a record's metadata matches either a full four-byte seal (metadata checksum)
+    /// Returns whether a record's metadata matches either a full four-byte metadata CRC
     /// or the fingerprint in the index.
     private func isConfirmed(
         _ record: ScannedRecord, _ entry: IndexEntry, _ cursor: borrowing RecordCursor
@@ -53,7 +53,7 @@ struct DiskVerifier {
         throws(NeedleError)
         -> Bool
     {
-        if record.seal == .own, Record.padding(size: entry.size, version: data.version) >= 4 {
+        if record.metaCRC == .own, Record.padding(size: entry.size, version: data.version) >= 4 {
             return true
         }
         guard record.fault == nil else { return false }
@@ -98,12 +98,12 @@ struct DiskVerifier {
     /// Returns whether a file has expired, in which case its damage does not matter.
     private func hasExpired(_ key: NeedleKey, _ entry: IndexEntry) throws(NeedleError) -> Bool {
         let now = volume.environment.trustedTime
-        if let frame = try view.sealedFrame(of: key, entry),
+        if let frame = try view.verifiedFrame(of: key, entry),
             let needle = StoredNeedle(withoutData: frame)
         {
             return needle.isDisposable(at: now)
         }
-        return volume.isPastVolumeTTL(stamp: entry.summary?.stamp ?? 0, at: now)
+        return volume.isPastVolumeTTL(appendTime: entry.summary?.appendTime ?? 0, at: now)
     }
 
     /// Rewrites a record in place from the page cache, and returns whether it now verifies on disk.

@@ -141,13 +141,13 @@ struct ScrubPass {
     ///
     /// If the record is the current version of a live file, this also verifies and counts the file.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        let (header, isSealed) = (record.header, record.seal == .own)
+        let (header, hasMetaCRC) = (record.header, record.metaCRC == .own)
         guard let (generation, entry) = try lookup.locate(header.id, in: volume) else {
-            return header.size == 0 && isSealed
+            return header.size == 0 && hasMetaCRC
         }
         guard entry.offset == record.offset else {
             if header.size == 0 { return entry.isDeleted || entry.offset > record.offset }
-            guard entry.offset > record.offset, !isSealed else {
+            guard entry.offset > record.offset, !hasMetaCRC else {
                 return entry.offset > record.offset
             }
             // This looks like an older version of the file. But without a metadata checksum, it

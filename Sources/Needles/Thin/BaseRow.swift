@@ -11,7 +11,7 @@ struct BaseRow: Equatable {
 
     var header: RecordHeader
     var offset: UInt64
-    var summary = RecordSummary(fingerprint: KeyState.unknownFingerprint, stamp: 0)
+    var summary = RecordSummary(fingerprint: KeyState.unknownFingerprint, appendTime: 0)
     /// The last Unix second in which the file is served, or 0 if it does not expire.
     var expiry: UInt64 = 0
     var isChunkManifest = false
@@ -49,14 +49,14 @@ struct BaseRow: Equatable {
         guard let header = RecordHeader(buffer, at: index), header.isPlausible,
             let offset = buffer.getInteger(at: index + 16, as: UInt64.self),
             let fingerprint = buffer.getInteger(at: index + 24, as: UInt64.self),
-            let stamp = buffer.getInteger(at: index + 32, as: UInt64.self),
+            let appendTime = buffer.getInteger(at: index + 32, as: UInt64.self),
             let word = buffer.getInteger(at: index + 40, as: UInt64.self)
         else { return nil }
         self.init(damaged: header, at: offset)
         guard offset > 0, offset % 8 == 0, offset < baseSize, recordLength <= baseSize - offset,
-            stamp <= Counts.latestTime
+            appendTime <= Counts.latestTime
         else { return nil }
-        summary = RecordSummary(fingerprint: fingerprint, stamp: stamp)
+        summary = RecordSummary(fingerprint: fingerprint, appendTime: appendTime)
         expiry = word & (Self.emptyFlag - 1)
         (isChunkManifest, isEmpty) = (word & Self.manifestFlag != 0, word & Self.emptyFlag != 0)
     }
@@ -67,7 +67,7 @@ struct BaseRow: Equatable {
         buffer.writeInteger(header.size)
         buffer.writeInteger(offset)
         buffer.writeInteger(summary.fingerprint)
-        buffer.writeInteger(summary.stamp)
+        buffer.writeInteger(summary.appendTime)
         buffer.writeInteger(
             expiry | (isChunkManifest ? Self.manifestFlag : 0) | (isEmpty ? Self.emptyFlag : 0))
     }
@@ -80,7 +80,7 @@ struct BaseRow: Equatable {
 
     var record: ScannedRecord {
         ScannedRecord(
-            offset: offset, header: header, length: recordLength, appendedAt: summary.stamp,
+            offset: offset, header: header, length: recordLength, appendedAt: summary.appendTime,
             lifetime: Lifetime(self))
     }
 

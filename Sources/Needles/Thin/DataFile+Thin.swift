@@ -18,7 +18,7 @@ extension DataFile {
         }
         let header = try ThinHeader(reading: file, volume: id)
         let length = try disk { () throws(DiskError) in try file.length() }
-        guard length >= header.tailStart else {
+        guard length >= header.appendixStart else {
             throw .damaged(
                 id, offset: length, expected: "the rest of its thin replica",
                 found: "the end of the file; delete this replica, so that it is copied from "
@@ -81,17 +81,18 @@ extension IndexBuilder {
 }
 
 extension Volume.State {
-    /// The tail must exceed the known garbage by this fraction of the base before the table is read.
-    private static let notableTailFraction: UInt64 = 100
+    /// The appendix must exceed the known garbage by this fraction of the base before the table is
+    /// read.
+    private static let notableAppendixFraction: UInt64 = 100
 
     /// Counts as garbage the records that a base holds as damaged although their files are not.
     ///
-    /// Release 0.3 encoded records with unknown padding so, and kept them in every tail too. The
-    /// garbage makes a vacuum encode them again. A damaged table is left to the scrub.
+    /// Release 0.3 encoded records with unknown padding so, and kept them in every appendix too.
+    /// The garbage makes a vacuum encode them again. A damaged table is left to the scrub.
     mutating func countDuplicatedBase() {
         let data = generation.data
         guard let table = data.thin?.table,
-            end > data.baseSize + counts.deletedBytes + data.baseSize / Self.notableTailFraction
+            end > data.baseSize + counts.deletedBytes + data.baseSize / Self.notableAppendixFraction
         else { return }
         var bytes: UInt64 = 0
         try? table.forEach { row in

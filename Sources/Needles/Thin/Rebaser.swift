@@ -14,7 +14,7 @@ struct RebaseRules: Sendable {
             return false
         }
         return own.fingerprint == row.summary.fingerprint
-            && (own.stamp < encoding.startedAt || own.stamp <= row.summary.stamp)
+            && (own.appendTime < encoding.startedAt || own.appendTime <= row.summary.appendTime)
     }
     /// Compares the digests before and after.
     var isUnchanged: @Sendable (Digest, Digest) -> Bool = { $0 == $1 }
@@ -137,7 +137,7 @@ final class Rebaser {
 
     /// Returns the new file, and the space that was reserved for it.
     private func createFile() throws(NeedleError) -> (DataFile, bytes: UInt64) {
-        var bytes = (target?.table.header.tailStart ?? 0) + Volume.recordOverhead
+        var bytes = (target?.table.header.appendixStart ?? 0) + Volume.recordOverhead
         meter.begin(
             total: UInt64(try source.index.statistics().entries),
             weight: target == nil ? Weight.listing : Weight.join)
@@ -171,7 +171,7 @@ final class Rebaser {
             switch step {
             case .delete(let row, let entry):
                 try request.checkCancellation(of: volume)
-                let time = entry?.summary?.stamp ?? 0
+                let time = entry?.summary?.appendTime ?? 0
                 try progress.copier.delete(row, at: time, isLastVersion: isSame(row, as: entry))
             case .copy(let file, let row):
                 if let row, row.isDamaged { damagedBytes += row.recordLength }
@@ -303,7 +303,7 @@ final class Rebaser {
             let (keepsBase, keepsRow) = (keepsBase, volume.environment.rebaseRules.keepsRow)
             try table.forEach { (row) throws(NeedleError) in
                 let entry = try advance(to: row.key)
-                // In the same base, a copy in the tail stays: it may have healed a lost record.
+                // In the same base, a copy in the appendix stays: it may have healed a lost record.
                 let isKept =
                     keepsBase
                     ? entry?.offset == row.offset && entry?.isDeleted == false

@@ -15,7 +15,7 @@ struct TableScan {
     enum Rules: CaseIterable {
         case current
         /// Release 0.3 takes unknown padding for damage, and has no rows for damaged records that
-        /// follow damage without a valid seal.
+        /// follow damage without a valid metadata CRC.
         case original
     }
 
@@ -70,7 +70,7 @@ struct TableScan {
         switch step {
         case .record(let record):
             isAfterUnsealedDamage = false
-            let isInDoubt = rules == .original ? record.seal == .broken : record.doubt != nil
+            let isInDoubt = rules == .original ? record.metaCRC == .broken : record.doubt != nil
             let isSound = !isInDoubt && record.appendedAt < Counts.latestTime
             if isSound { header.lastAppend = max(header.lastAppend, record.appendedAt) }
             if !record.isDelete {
@@ -82,7 +82,7 @@ struct TableScan {
             }
         case .damage(let damage):
             if rules == .original, isAfterUnsealedDamage { return }
-            isAfterUnsealedDamage = damage.record?.sealedFrame == nil
+            isAfterUnsealedDamage = damage.record?.verifiedFrame == nil
             // A damaged delete leaves its file in the table, so that a rebase writes an intact one.
             guard let found = damage.record?.header, found.size > 0 else { return }
             pending.append((found.id, BaseRow(damaged: found, at: damage.range.lowerBound)))
@@ -97,7 +97,7 @@ struct TableScan {
         let entry = IndexEntry(offset: record.offset, size: record.header.size)
         // The scan has verified the data. A record that is no longer in memory is read in full only
         // if SeaweedFS may have written it, because its stored checksum may have the legacy form.
-        if record.seal == .own, entry.size > Record.emptyFileSize,
+        if record.metaCRC == .own, entry.size > Record.emptyFileSize,
             Record.padding(size: entry.size, version: data.version) >= 4,
             let frame = try data.frame(at: entry.offset),
             let needle = StoredNeedle(withoutData: frame),

@@ -2,26 +2,26 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// Joins the base and the tail of a thin replica into the plain data file that they stand for.
+/// Joins the base and the appendix of a thin replica into the plain data file that they stand for.
 ///
-/// Only the tail can be written.
+/// Only the appendix can be written.
 final class ThinFile: DiskFile {
     let table: BaseTable
     let base: BaseReader
-    private let baseSize, tailStart: UInt64
+    private let baseSize, appendixStart: UInt64
 
     init(_ header: ThinHeader, local: any DiskFile, base: BaseReader) {
         table = BaseTable(header, in: local)
         self.base = base
-        (baseSize, tailStart) = (header.encoding.baseSize, header.tailStart)
+        (baseSize, appendixStart) = (header.encoding.baseSize, header.appendixStart)
     }
 
-    /// The replica's own file: header, table and tail.
+    /// The replica's own file: header, table and appendix.
     var local: any DiskFile { table.file }
     var path: String { local.path }
 
-    /// Returns where an offset of the tail lies in ``local``.
-    func localOffset(_ offset: UInt64) -> UInt64 { offset - baseSize + tailStart }
+    /// Returns where an offset of the appendix lies in ``local``.
+    func localOffset(_ offset: UInt64) -> UInt64 { offset - baseSize + appendixStart }
 
     private func writable(_ offset: UInt64) throws(DiskError) -> UInt64 {
         guard offset >= baseSize else {
@@ -31,7 +31,7 @@ final class ThinFile: DiskFile {
     }
 
     func length() throws(DiskError) -> UInt64 {
-        try baseSize + max(local.length(), tailStart) - tailStart
+        try baseSize + max(local.length(), appendixStart) - appendixStart
     }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DiskError)
@@ -50,7 +50,8 @@ final class ThinFile: DiskFile {
             unsafe buffer.copyBytes(from: own)
         }
         guard count < buffer.count else { return count }
-        return try unsafe count + local.read(into: .init(rebasing: buffer[count...]), at: tailStart)
+        return try unsafe count
+            + local.read(into: .init(rebasing: buffer[count...]), at: appendixStart)
     }
 
     func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64)

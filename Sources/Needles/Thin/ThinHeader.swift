@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Platform
 
-/// The beginning of a thin replica's data file, which the table and the tail follow.
+/// The beginning of a thin replica's data file, which the table and the appendix follow.
 struct ThinHeader: Equatable {
     /// The first byte of the file, which makes programs without thin replicas refuse it.
     private static let version: UInt8 = 0x83
@@ -74,11 +74,11 @@ struct ThinHeader: Equatable {
         return start..<start + rowCount * UInt64(BaseRow.length) + 4 * UInt64(pageCount)
     }
 
-    /// Where the tail begins in the file.
+    /// Where the appendix begins in the file.
     ///
     /// Sectors begin at the same bytes as in the plain file, because recovery recognizes torn
     /// writes by them.
-    var tailStart: UInt64 {
+    var appendixStart: UInt64 {
         let end = pages.upperBound
         return end + (encoding.baseSize &- end) % Record.sector
     }

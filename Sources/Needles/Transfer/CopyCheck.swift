@@ -141,7 +141,7 @@ struct CopyCheck {
             // releases omitted damaged records when they rebuilt an index, so trust the scan if the
             // source may run one of those releases.
             let wasSkipped =
-                !isAuthoritative && live == scan.sealed[row.key] && live ?? 0 > row.offset
+                !isAuthoritative && live == scan.verified[row.key] && live ?? 0 > row.offset
             // A rebuild may find a deleted file in damage where the scan has found nothing.
             let isDisputed =
                 scan.disputed[row.key] != nil || found == nil && row.offset < scan.damageEnd
@@ -164,7 +164,7 @@ struct CopyCheck {
                 try appended(data.appendDelete(of: key, cookie: cookie, at: end, time: time))
             }
         }
-        for (key, offset) in scan.sealed where differing[key] == nil {
+        for (key, offset) in scan.verified where differing[key] == nil {
             guard let entry = try builder.entry(key), !entry.isDeleted, entry.offset == offset
             else { continue }
             damaged[key] = entry
@@ -196,7 +196,7 @@ struct CopyCheck {
             known.map({ !$0.isDeleted && $0.offset < entry.offset }) ?? true
         {
             // The data is intact. The scan skipped the record only because its padding does not
-            // hold a valid metadata checksum (seal).
+            // hold a valid metadata CRC.
             let last = max(builder.lastRecord, entry.offset)
             try builder.apply(record)
             return builder.noteLastRecord(last)
@@ -258,7 +258,7 @@ struct CopyCheck {
         }
         for (key, entry) in damaged.ascending {
             let isNewest = try builder.entry(key) == entry
-            if isNewest, try data.sealedFrame(of: key, entry) != nil { continue }
+            if isNewest, try data.verifiedFrame(of: key, entry) != nil { continue }
             try appended(data.appendEnvelope(for: key, entry, in: data, at: end, time: time))
             endsDamaged = true
         }
@@ -293,7 +293,7 @@ struct CopyCheck {
     func installIndex() throws(DiskError) {
         try PosixDisk().rename(builder.index.path, to: paths.index(1))
         // The rename has changed the file's ctime, which would make the next open verify it all.
-        NeedleIndex.stamp(paths.index(1))
+        NeedleIndex.markTrusted(paths.index(1))
         try PosixDisk().syncDirectory(paths.indexDirectory)
         CopyCheck.discard(paths)
     }

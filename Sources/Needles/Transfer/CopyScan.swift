@@ -36,11 +36,11 @@ struct CopyScan {
     private(set) var damageEnd: UInt64 = 0
     /// Keys with records that are newer than the source's index.
     private(set) var newer: Set<NeedleKey> = []
-    /// For each key, the offset of its last damaged record whose seal confirms the key.
+    /// For each key, the offset of its last damaged record whose metadata CRC confirms the key.
     ///
-    /// The seal is a checksum of the metadata, so the record's key and size can be trusted, and the
-    /// record is indexed despite the damage.
-    private(set) var sealed: [NeedleKey: UInt64] = [:]
+    /// The metadata CRC matches, so the record's key and size can be trusted,
+    /// and the record is indexed despite the damage.
+    private(set) var verified: [NeedleKey: UInt64] = [:]
     /// Keys whose last record only one of this scan and a later index rebuild may accept.
     ///
     /// Each value is the offset of that record.
@@ -85,8 +85,9 @@ struct CopyScan {
             switch step {
             case nil: return
             case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
-                if isAfterUnknownDamage, record.isDelete, record.seal != .own {
-                    // A rebuild has no boundaries, and may take an unsealed delete for more damage.
+                if isAfterUnknownDamage, record.isDelete, record.metaCRC != .own {
+                    // A rebuild has no boundaries, and may take a delete without a metadata CRC for
+                    // more damage.
                     disputed[record.header.id] = record.offset
                 } else {
                     isAfterUnknownDamage = false
@@ -113,7 +114,7 @@ struct CopyScan {
         return cursor.file(record)?.summary
     }
 
-    /// Indexes a damaged file whose seal confirms its key, and leaves out all other damage.
+    /// Indexes a damaged file whose metadata CRC confirms its key, and leaves out all other damage.
     private mutating func add(_ damage: DamagedRange, to builder: inout IndexBuilder)
         throws(NeedleError)
     {
@@ -123,9 +124,9 @@ struct CopyScan {
             !isAfterUnknownDamage
         else { return try leaveOut(damage.range, damage.record?.indexed) }
         var file = record.indexed
-        file.appendedAt = record.sealedFrame?.appendedAt ?? 0
+        file.appendedAt = record.verifiedFrame?.appendedAt ?? 0
         try builder.apply(file)
-        sealed[record.header.id] = record.offset
+        verified[record.header.id] = record.offset
         disputed[record.header.id] = nil
         skipped.all += record.length
         damageEnd = record.end

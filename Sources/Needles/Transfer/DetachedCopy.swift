@@ -78,9 +78,9 @@ package final class DetachedCopy: Sendable {
 
     /// Returns whether the data can be indexed without the source's index.
     ///
-    /// Every record must be intact and have a seal, the metadata checksum that weed adds. `version`
-    /// is the record format version that the source reported, or 0 if unknown. Calls `each` with
-    /// the key of every record read.
+    /// Every record must be intact and have a metadata CRC, which weed adds.
+    /// `version` is the record format version that the source reported, or 0 if unknown. Calls
+    /// `each` with the key of every record read.
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
@@ -96,7 +96,7 @@ package final class DetachedCopy: Sendable {
         var scanner = RecordScanner(
             DataFile(volume: id, file: file, superBlock: superBlock), from: first, to: length)
         while case .record(let record) = try scanner.next() {
-            guard record.seal == .own else { return false }
+            guard record.metaCRC == .own else { return false }
             each(record.header.id)
         }
         return scanner.position == length

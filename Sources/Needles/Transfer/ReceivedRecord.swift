@@ -147,18 +147,19 @@ public struct RecordReceiver: Sendable {
 
     /// The change that a record without data stands for: a delete, or the write of an empty file.
     ///
-    /// Only the seal, a metadata checksum that weed stores in the padding, tells the two apart.
+    /// Only the metadata CRC, which weed stores in the padding, tells the two
+    /// apart.
     private var emptiness: ReceivedRecord.Change {
         let length = Record.footerLength(version)
         var covered = ByteBuffer()
         covered.writeMultipleIntegers(header.cookie, header.id, header.size)
         guard var footer = rest.getSlice(at: rest.readerIndex, length: length),
-            let seal = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self)
+            let metaCRC = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self)
         else { return .deleteOrEmpty }
         covered.writeBuffer(&footer)
         let crc = CRC32C.checksum(covered.readableBytesSpan)
-        if seal == Record.seal(crc: crc, isDelete: true, room: 4) { return .delete }
-        guard seal == Record.seal(crc: crc, isDelete: false, room: 4) else {
+        if metaCRC == Record.metaCRC(crc: crc, isDelete: true, room: 4) { return .delete }
+        guard metaCRC == Record.metaCRC(crc: crc, isDelete: false, room: 4) else {
             return .deleteOrEmpty
         }
         return .write(NeedleContent(body: .bytes(ByteBuffer())))

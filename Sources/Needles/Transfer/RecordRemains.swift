@@ -37,7 +37,7 @@ extension DataFile {
         let dataLength = UInt64(frame.data.count)
         if frame.isEnvelope { return RecordRemains(checksums: [], length: dataLength) }
         let crc = try checksum(at: frame.data.lowerBound, length: dataLength)
-        let isCertain = frame.isSealed || Record.isRight(stored: frame.checksum, for: crc)
+        let isCertain = frame.hasMetaCRC || Record.isRight(stored: frame.checksum, for: crc)
         return RecordRemains(checksums: [crc, frame.checksum], length: isCertain ? 0 : length)
     }
 }

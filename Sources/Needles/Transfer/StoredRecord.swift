@@ -21,10 +21,10 @@ package struct StoredRecord: Sendable {
 
     fileprivate let data: DataFile
     fileprivate let entry: IndexEntry
-    /// The append time in Unix nanoseconds (`stamp`) and the CRC-32C of the data (`checksum`).
+    /// The append time in Unix nanoseconds (`appendTime`) and the CRC-32C of the data (`checksum`).
     ///
     /// Both are 0 in a handle from ``Volume/unverifiedRecord(_:)``.
-    package fileprivate(set) var stamp: UInt64 = 0, checksum: UInt32 = 0
+    package fileprivate(set) var appendTime: UInt64 = 0, checksum: UInt32 = 0
 
     /// The format version of the record's data file.
     package var version: UInt8 { data.version }
@@ -63,7 +63,7 @@ extension Volume {
         let (data, entry) = (record.data, record.entry)
         switch try verdict(key, entry, in: data) {
         case .intact(let needle):
-            (record.stamp, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
+            (record.appendTime, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
             return isDisposable(needle) ? .absent : .intact(record)
         case .damaged(let damage):
             noteDamage(key, damage, in: data)
@@ -85,14 +85,15 @@ extension Volume {
         return try storedRecord(key).intact != nil
     }
 
-    /// Returns whether a file appended at `stamp` is intact and will not expire within `seconds`.
+    /// Returns whether a file appended at `appendTime` is intact and will not expire within
+    /// `seconds`.
     ///
     /// Blocks.
-    package func outlives(_ key: NeedleKey, stamp: UInt64, seconds: UInt64) throws(NeedleError)
+    package func outlives(_ key: NeedleKey, appendTime: UInt64, seconds: UInt64) throws(NeedleError)
         -> Bool
     {
         let then = wallSeconds + seconds
-        guard !isPastVolumeTTL(stamp: stamp, at: TrustedTime(seconds: then)),
+        guard !isPastVolumeTTL(appendTime: appendTime, at: TrustedTime(seconds: then)),
             let record = try unverifiedRecord(key)
         else { return false }
         if let row = record.data.baseRow(key, record.entry) { return !row.isExpired(at: then) }
@@ -101,11 +102,11 @@ extension Volume {
         return !needle.isExpired(at: then)
     }
 
-    /// Returns whether the volume's TTL has elapsed between `stamp` (ns) and `time`.
-    func isPastVolumeTTL(stamp: UInt64, at time: TrustedTime) -> Bool {
+    /// Returns whether the volume's TTL has elapsed between `appendTime` (ns) and `time`.
+    func isPastVolumeTTL(appendTime: UInt64, at time: TrustedTime) -> Bool {
         let ttl = state.withLock { $0.generation.data.superBlock.ttl }
-        return !ttl.isNone && stamp > 0
-            && time.seconds > time.latest(stamp / 1_000_000_000) + ttl.seconds
+        return !ttl.isNone && appendTime > 0
+            && time.seconds > time.latest(appendTime / 1_000_000_000) + ttl.seconds
     }
 
     /// Returns whether the file exists and is not known to have expired.

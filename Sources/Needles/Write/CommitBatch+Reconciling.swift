@@ -16,13 +16,13 @@ extension CommitBatch {
             // Avoid cookie 0, because with key 0 the record would look like unused space.
             let oldCookie = old?.cookie.flatMap { $0 == 0 ? nil : $0 } ?? Record.replayedCookie
             switch change {
-            case .write(let key, let cookie, let content, let stamp):
+            case .write(let key, let cookie, let content, let appendTime):
                 if key == 0, cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
                 let write = Operation.Write(
                     key: key, cookie: cookie, content: content,
                     checksum: content.checksum ?? content.body.checksum, forceSync: false,
                     condition: nil, completion: { _ in })
-                let kept = keptTime(stamp, of: content)
+                let kept = keptTime(appendTime, of: content)
                 _ = try append(write, replacing: old?.entry, time: kept)
                 needsCheckpoint = needsCheckpoint || kept != nil
             case .delete(let key):
@@ -47,18 +47,18 @@ extension CommitBatch {
     /// Returns the append time for a file copied from another replica, or `nil` to use the current
     /// time.
     ///
-    /// A file with a TTL keeps the other replica's time, `stamp`, so that it expires on all
+    /// A file with a TTL keeps the other replica's time, `appendTime`, so that it expires on all
     /// replicas together. A jitter of under a millisecond is added, because `weed backup` treats
     /// two data files as identical if they have the same append time at the same offset. The jitter
     /// never crosses into the next second.
-    private func keptTime(_ stamp: UInt64, of content: NeedleContent) -> UInt64? {
+    private func keptTime(_ appendTime: UInt64, of content: NeedleContent) -> UInt64? {
         let now = volume.environment.now()
         guard data.version == 3, content.body.length > 0,
-            !content.ttl.isNone || !data.superBlock.ttl.isNone, stamp > 0,
-            stamp <= now + CommitBatch.keptTimeLead
+            !content.ttl.isNone || !data.superBlock.ttl.isNone, appendTime > 0,
+            appendTime <= now + CommitBatch.keptTimeLead
         else { return nil }
         // A prime modulus keeps the jitter varied on clocks with microsecond resolution.
-        return stamp + now % min(999_983, 1_000_000_000 - stamp % 1_000_000_000)
+        return appendTime + now % min(999_983, 1_000_000_000 - appendTime % 1_000_000_000)
     }
 
     private mutating func appendLost(

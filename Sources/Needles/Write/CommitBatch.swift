@@ -270,7 +270,7 @@ struct CommitBatch: ~Copyable {
     ) {
         if tally != nil {
             needle.entry.summary = RecordSummary(
-                fingerprint: fingerprint, stamp: data.version == 3 ? time : 0)
+                fingerprint: fingerprint, appendTime: data.version == 3 ? time : 0)
             tally?.replace(key, old, with: needle.entry)
         }
         staged.set(key, needle)

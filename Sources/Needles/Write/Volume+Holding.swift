@@ -137,7 +137,7 @@ extension Volume {
         let start = min((offset + 7) & ~7, end)
         var cursor = RecordCursor(generation.data, from: start, to: end, of: self)
         let records = try cursor.batch { (step) throws(NeedleError) in
-            let record = try step.sealedRecord(in: id)
+            let record = try step.verifiedRecord(in: id)
             return record.offset..<record.end
         }
         return AppendedRecords(

@@ -71,7 +71,7 @@ extension Volume {
     }
 
     /// Returns whether a zero-size record is marked as an empty file rather than a tombstone.
-    private func isSealedAsFile(_ data: DataFile, at offset: UInt64) throws(NeedleError) -> Bool {
+    private func isVerifiedAsFile(_ data: DataFile, at offset: UInt64) throws(NeedleError) -> Bool {
         var scanner = RecordScanner(data, from: offset, to: offset + data.length(size: 0))
         guard case .record(let record) = try scanner.next() else { return false }
         return !record.isDelete
@@ -113,7 +113,7 @@ extension Volume {
             guard entry.isDeleted || entry.size == 0, let old = try data.header(at: entry.offset),
                 old.id == key
             else { continue }
-            if !entry.isDeleted, try isSealedAsFile(data, at: entry.offset) { continue }
+            if !entry.isDeleted, try isVerifiedAsFile(data, at: entry.offset) { continue }
             let offset = end + UInt64(buffer.readableBytes)
             let now = max(environment.now(), counts.lastAppend + 1)
             counts.lastAppend = now
@@ -130,7 +130,8 @@ extension Volume {
                     let empty = FingerprintInput(
                         key: key, cookie: old.cookie, length: 0, checksum: 0)
                     new.summary = RecordSummary(
-                        fingerprint: empty.bareFingerprint, stamp: data.version == 3 ? time : 0)
+                        fingerprint: empty.bareFingerprint, appendTime: data.version == 3 ? time : 0
+                    )
                     tally?.replace(key, (try? summarizedEntry(key)) ?? entry, with: new)
                 }
                 changes[key] = new

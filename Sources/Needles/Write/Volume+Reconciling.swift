@@ -5,9 +5,9 @@ internal import Synchronization
 package enum ReconciledChange: Sendable {
     /// Stores a file.
     ///
-    /// `stamp` is the append time on the source replica. A file with a TTL keeps that time, so that
-    /// it expires on both replicas together.
-    case write(NeedleKey, cookie: UInt32, content: NeedleContent, stamp: UInt64)
+    /// `appendTime` is the append time on the source replica. A file with a TTL keeps that time, so
+    /// that it expires on both replicas together.
+    case write(NeedleKey, cookie: UInt32, content: NeedleContent, appendTime: UInt64)
     /// Deletes a file; does nothing if there is none.
     case delete(NeedleKey)
     /// Appends another tombstone for an already deleted file, to replace a damaged tombstone.
@@ -71,7 +71,7 @@ extension Volume {
                 replaced.append(copy.ifState)
             }
             if !changes.isEmpty { _ = try self.commitReconciled(changes[...], areRepairs: true) }
-            for old in replaced where old.stamp > 0 {
+            for old in replaced where old.appendTime > 0 {
                 guard let new = try? self.keyState(old.key) else { continue }
                 self.originalTimes.note(new, from: self.originalTimes.time(of: old))
             }
@@ -125,8 +125,10 @@ extension ReconciledChange {
 
     /// The change with its checksum precomputed, to keep that work off the commit thread.
     fileprivate var withChecksum: ReconciledChange {
-        guard case .write(let key, let cookie, var content, let stamp) = self else { return self }
+        guard case .write(let key, let cookie, var content, let appendTime) = self else {
+            return self
+        }
         content.checksum = content.checksum ?? content.body.checksum
-        return .write(key, cookie: cookie, content: content, stamp: stamp)
+        return .write(key, cookie: cookie, content: content, appendTime: appendTime)
     }
 }

@@ -97,7 +97,7 @@ extension VolumeServerPb_ReadReplicaResponse {
             .with {
                 $0.key = key.key
                 $0.fingerprint = key.fingerprint
-                $0.stamp = key.stamp
+                $0.stamp = key.appendTime
                 $0.isDeleted = key.isDeleted
                 $0.isDamaged = key.isDamaged
                 $0.followsGaps = key.followsGaps
@@ -110,7 +110,7 @@ extension VolumeServerPb_ReadReplicaResponse {
                 $0.version = UInt32(piece.version)
                 $0.length = piece.length
                 $0.content = piece.bytes
-                $0.stamp = piece.stamp
+                $0.stamp = piece.appendTime
                 $0.checksums = piece.checksums
             }
         }
@@ -127,7 +127,8 @@ extension VolumeServerPb_ReadReplicaResponse {
         reply.differences = differences
         reply.keys = keys.map {
             .init(
-                key: $0.key, fingerprint: $0.fingerprint, stamp: $0.stamp, isDeleted: $0.isDeleted,
+                key: $0.key, fingerprint: $0.fingerprint, appendTime: $0.stamp,
+                isDeleted: $0.isDeleted,
                 isDamaged: $0.isDamaged, followsGaps: $0.followsGaps)
         }
         for piece in pieces {
@@ -139,7 +140,7 @@ extension VolumeServerPb_ReadReplicaResponse {
             }
             var read = PeerReadReply.Piece(key: piece.key, condition: condition)
             read.version = UInt8(clamping: piece.version)
-            (read.stamp, read.length) = (piece.stamp, piece.length)
+            (read.appendTime, read.length) = (piece.stamp, piece.length)
             (read.bytes, read.checksums) = (piece.content, piece.checksums)
             reply.pieces.append(read)
         }

@@ -46,13 +46,13 @@ public enum RaftOffline {
         defer { withExtendedLifetime(lock) {} }
         var path = directory[...]
         while path.utf8.count > 1, path.hasSuffix("/") { path.removeLast() }
-        let stamp = Identity.now().filter { $0 != "-" && $0 != ":" }
-        var name = "\(path).reset-\(stamp)"
+        let timestamp = Identity.now().filter { $0 != "-" && $0 != ":" }
+        var name = "\(path).reset-\(timestamp)"
         // The loop terminates, because only finitely many names exist already.
         var count = 1
         while disk.exists(name) {
             count += 1
-            name = "\(path).reset-\(stamp)-\(count)"
+            name = "\(path).reset-\(timestamp)-\(count)"
         }
         do throws(DiskError) {
             try disk.rename(String(path), to: name)

@@ -17,40 +17,42 @@ public struct RecoveryReport: Sendable {
     public let before: Membership
     /// The membership after the recovery.
     public let after: Membership
-    /// The cluster's id and its new recovery epoch, which increases with each recovery.
+    /// The cluster's id and its new recovery number, which increases with each recovery.
     public let identity: ClusterIdentity
     /// The path of the database backup taken before the recovery.
     public let copy: String
 }
 
 extension ClusterIdentity {
-    /// Returns this cluster's identity with the next recovery epoch, or `nil` on overflow.
+    /// Returns this cluster's identity with the next recovery number, or `nil` on overflow.
     ///
-    /// The upper 32 bits of a recovery epoch count the recoveries, and the lower 32 bits are
+    /// The upper 32 bits of a recovery number count the recoveries, and the lower 32 bits are
     /// `mark`. If two groups of masters are recovered independently, their counts are equal and
-    /// `mark` breaks the tie: the group with the lower epoch stops.
+    /// `mark` breaks the tie: the group with the lower recovery number stops.
     ///
     /// Earlier releases stored only the count, in the lower bits.
     public func next(mark: UInt32) -> ClusterIdentity? {
-        let count = epoch >> 32 == 0 ? epoch : epoch >> 32
+        let count = recoveryNumber >> 32 == 0 ? recoveryNumber : recoveryNumber >> 32
         guard count < UInt32.max else { return nil }
-        return ClusterIdentity(cluster: cluster, epoch: (count + 1) << 32 | UInt64(mark))
+        return ClusterIdentity(cluster: cluster, recoveryNumber: (count + 1) << 32 | UInt64(mark))
     }
 }
 
 extension RaftOffline {
     /// Rewrites a master's log so that the nodes in `keep` can restart a cluster that has lost its
-    /// quorum, in a new recovery epoch.
+    /// quorum, in a new recovery number.
     ///
-    /// Run it on every node in `keep` with the same list. Different lists produce different epochs,
-    /// and the nodes with the lower epoch stop.
+    /// Run it on every node in `keep` with the same list. Different lists produce different
+    /// recovery numbers, and the nodes with the lower recovery number stop.
     ///
     /// Only the first node in `keep` keeps its log. That node must be the most up-to-date (highest
     /// last term, then highest last index), or acknowledged commands are lost. Its log gets an
-    /// entry that starts the epoch with that node as the only voter, followed by `commands`.
+    /// entry that starts the recovery number with that node as the only voter, followed by
+    /// `commands`.
     ///
     /// The other nodes keep their ids, empty their logs, and are learners until they have caught
-    /// up. A node that is not listed stops when it sees the new epoch, and needs `reset` to rejoin.
+    /// up. A node that is not listed stops when it sees the new recovery number, and needs `reset`
+    /// to rejoin.
     public static func recover(
         _ directory: String, keep: [NodeID], commands: [[UInt8]]
     ) throws(RaftLogError) -> RecoveryReport {
@@ -86,9 +88,9 @@ extension RaftOffline {
     /// Initializes the first master of a cluster that has lost all its masters, and returns its
     /// node id.
     ///
-    /// `identity` is the cluster id that the volume servers remember, with a new epoch. `address`
-    /// is the master's address, and `commands` are its first commands. Missing directories are
-    /// created.
+    /// `identity` is the cluster id that the volume servers remember, with a new recovery number.
+    /// `address` is the master's address, and `commands` are its first commands. Missing
+    /// directories are created.
     public static func adopt(
         _ directory: String, _ identity: ClusterIdentity, address: String, commands: [[UInt8]]
     ) throws(RaftLogError) -> NodeID {
@@ -157,14 +159,14 @@ extension RaftOffline {
         var names: [UInt8] = []
         for id in keep { names.append(number: id) }
         guard let next = identity.next(mark: names.crc) else {
-            throw refused("no epoch can follow \(identity.epoch)")
+            throw refused("no epoch can follow \(identity.recoveryNumber)")
         }
         return next
     }
 
     private static func backUpDatabase(_ log: RaftLog) throws(RaftLogError) -> String {
-        let stamp = Identity.now().filter { $0 != "-" && $0 != ":" }
-        let path = "\(log.directory)/data.mdb.before-recovery-\(stamp)"
+        let timestamp = Identity.now().filter { $0 != "-" && $0 != ":" }
+        let path = "\(log.directory)/data.mdb.before-recovery-\(timestamp)"
         do throws(LMDBError) {
             try log.environment.copy(to: path)
         } catch {
@@ -175,7 +177,7 @@ extension RaftOffline {
 }
 
 extension Contents {
-    /// Appends `genesis`, the entry that sets the new recovery epoch and voters, followed by
+    /// Appends `genesis`, the entry that sets the new recovery number and voters, followed by
     /// `commands`.
     ///
     /// Like any membership change, `genesis` takes effect once appended. The new entries get a
@@ -202,7 +204,7 @@ extension Contents {
 
     /// Empties this node's log, so that the new leader can refill it.
     ///
-    /// The term and vote are reset too, because they are valid only within an epoch.
+    /// The term and vote are reset too, because they are valid only within a recovery number.
     fileprivate func empty(
         _ identity: ClusterIdentity, _ txn: borrowing WriteTransaction
     ) throws(LMDBError) {

@@ -9,7 +9,7 @@ import Glibc
     private let path: String
     private let options: Environment.Options
     private let isWritable: Bool
-    private var witness: SyncFailureDetector?
+    private var syncDetector: SyncFailureDetector?
     private var lockFile: LockFile?
 
     var handle: EnvironmentHandle { unsafe EnvironmentHandle(raw: raw) }
@@ -76,7 +76,7 @@ import Glibc
             try reserveLockFile()
         }
         try check(unsafe mdb_env_open(raw, path, flags, 0o644), "mdb_env_open")
-        if isWritable { witness = try SyncFailureDetector(path: path) }
+        if isWritable { syncDetector = try SyncFailureDetector(path: path) }
         // LMDB sets O_CLOEXEC on its other two descriptors, but not on the main one.
         _ = fcntl(try descriptor(), F_SETFD, FD_CLOEXEC)
     }
@@ -88,7 +88,7 @@ import Glibc
         isReleased = true
         lockFile?.adopt(handle)
         lockFile = nil
-        var opening = Opening(handle: handle, isWritable: isWritable, witness: witness)
+        var opening = Opening(handle: handle, isWritable: isWritable, syncDetector: syncDetector)
         opening.trees = MappedTrees(handle, options)
         return opening
     }

@@ -8,7 +8,7 @@ struct Opening: Sendable {
     let handle: EnvironmentHandle
     let isWritable: Bool
     /// Detects failed syncs; `nil` unless the file is open for writing.
-    let witness: SyncFailureDetector?
+    let syncDetector: SyncFailureDetector?
     /// Predicts whether a lookup would wait for the disk; `nil` if unneeded or unavailable.
     var trees: MappedTrees?
     /// Counts the reopenings, to distinguish current readers from those of the previous handle.
@@ -20,10 +20,10 @@ struct Opening: Sendable {
     private(set) var former: EnvironmentHandle?
     private var late = 0
 
-    init(handle: EnvironmentHandle, isWritable: Bool, witness: SyncFailureDetector?) {
+    init(handle: EnvironmentHandle, isWritable: Bool, syncDetector: SyncFailureDetector?) {
         self.handle = handle
         self.isWritable = isWritable
-        self.witness = witness
+        self.syncDetector = syncDetector
     }
 
     /// Registers a reader, and takes a transaction from the pool if there is one.

@@ -178,7 +178,7 @@ extension Environment {
     }
 
     /// Whether a sync of the file failed since it was opened for writing.
-    var hasFailedSync: Bool { opening.withLock { $0.witness }?.sawFailure ?? true }
+    var hasFailedSync: Bool { opening.withLock { $0.syncDetector }?.sawFailure ?? true }
 }
 
 extension MDB_val {

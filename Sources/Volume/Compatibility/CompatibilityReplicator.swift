@@ -94,7 +94,7 @@ final class CompatibilityReplicator: Sendable {
         _ mutation: Mutation, to volume: Volume,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
-        guard let stamp = mutation.appendedAt, case .put(let content) = mutation.kind,
+        guard let appendTime = mutation.appendedAt, case .put(let content) = mutation.kind,
             case .catalog = replicas.masters, volume.readOnlyReason == nil, volume.refusal() == nil
         else { return mutation.apply(to: volume, measuredBy: instruments, completion) }
         let id = mutation.id
@@ -107,7 +107,7 @@ final class CompatibilityReplicator: Sendable {
                     return nil
                 }
                 try volume.reconcile([
-                    .write(id.key, cookie: id.cookie, content: content, stamp: stamp)
+                    .write(id.key, cookie: id.cookie, content: content, appendTime: appendTime)
                 ])
                 return content.checksum ?? content.body.checksum
             }

@@ -170,7 +170,7 @@ final class ShardService: Sendable {
     func deleteCollection(_ name: String) throws(StepError) {
         try unconverted.deleteCollection(name)
         for shard in host.shards.all where shard.collection.isExactly(name) {
-            _ = try host.perform(.remove(shard.id, token: shard.token))
+            _ = try host.perform(.remove(shard.id, nonce: shard.nonce))
         }
     }
 }

@@ -120,7 +120,7 @@ enum ErasureTargets {
         if header.rowCount > 0 {
             file.writeInteger(BaseTable.checksum(rows.readableBytesSpan, page: 0, of: header))
         }
-        file.writeRepeatingByte(0, count: Int(header.tailStart) - file.readableBytes)
+        file.writeRepeatingByte(0, count: Int(header.appendixStart) - file.readableBytes)
         file.writeBytes(input.rest)
         EngineTargets.recovery(ByteInput(Array(file.readableBytesView)))
     }

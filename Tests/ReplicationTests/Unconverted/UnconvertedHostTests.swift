@@ -238,8 +238,8 @@ import Testing
                 let shards = try host.perform(.freeze(HolderCluster.name, as: 7)).shards
                 isFrozen = true
                 #expect(
-                    failure { try host.perform(.remove(shards[0].id, token: 0)) }?.kind == .stale)
-                for shard in shards { _ = try host.perform(.remove(shard.id, token: shard.token)) }
+                    failure { try host.perform(.remove(shards[0].id, nonce: 0)) }?.kind == .stale)
+                for shard in shards { _ = try host.perform(.remove(shard.id, nonce: shard.nonce)) }
             }
             cluster.disk(1).cut(after: count)
             guard (try? convert()) == nil else { return #expect(count > 20) }

@@ -186,7 +186,7 @@ extension MastersWorld: MeetingPlace {
         case .persistHints(let hints): master.store.remember(hints)
         case .startCore(let identity):
             guard let process = master.process else { return try startCore(node) }
-            process.core.epoch = identity.epoch
+            process.core.recoveryNumber = identity.recoveryNumber
         case .join(let address, let request): send(request, to: address, from: master)
         case .readdress(let address, let request): send(request, to: address, from: master)
         case .propose(let change): try propose(change, node)

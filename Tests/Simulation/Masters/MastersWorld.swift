@@ -204,7 +204,8 @@ final class MastersWorld {
         master.lastTick = 0
         let image = master.store.durable
         let core = try RaftCore(
-            id: master.id, image: image, epoch: master.store.stored.identity?.epoch ?? 0,
+            id: master.id, image: image,
+            recoveryNumber: master.store.stored.identity?.recoveryNumber ?? 0,
             settings: settings, seed: dice.next(), now: master.clock(now))
         let state = try image.snapshot.map { try MasterState(decoding: $0.state) } ?? MasterState()
         master.process = SimulatedMaster.Process(

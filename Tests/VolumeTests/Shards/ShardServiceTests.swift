@@ -30,10 +30,10 @@ import WireMessages
 
             let verified = try await fixture.peer(1).perform(.verify(shard.id)) { _ in }.shards[0]
             let error = await #expect(throws: StepError.self) {
-                try await fixture.peer(1).perform(.remove(shard.id, token: shard.token)) { _ in }
+                try await fixture.peer(1).perform(.remove(shard.id, nonce: shard.nonce)) { _ in }
             }
             #expect(error?.kind == .stale && fixture.shardFiles(1).count == 1)
-            _ = try await fixture.peer(1).perform(.remove(shard.id, token: verified.token)) { _ in }
+            _ = try await fixture.peer(1).perform(.remove(shard.id, nonce: verified.nonce)) { _ in }
             try await fixture.peer(2).deleteCollection("cold")
             #expect(fixture.shardFiles(1).isEmpty && fixture.shardFiles(2).isEmpty)
 

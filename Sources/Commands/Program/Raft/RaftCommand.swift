@@ -196,7 +196,7 @@ extension RaftCommand {
                 committed up to \(report.commit)
                 members before: \(MemberText.list(report.before))
                 members now:    \(MemberText.list(report.after))
-                cluster \(report.identity.cluster), epoch \(report.identity.epoch)
+                cluster \(report.identity.cluster), epoch \(report.identity.recoveryNumber)
                 the database as it was: \(report.copy)
                 \(report.isLogKept ? Self.kept : Self.emptied)
                 """)
@@ -204,8 +204,8 @@ extension RaftCommand {
 
         /// Throws if the cluster has a leader, since it then has a quorum and needs no recovery.
         ///
-        /// Each recovery raises a number in the cluster's identity, the recovery epoch. A leader
-        /// with a higher recovery epoch than `log` is ignored: that leader has already been
+        /// Each recovery raises a number in the cluster's identity, the recovery number. A leader
+        /// with a higher recovery number than `log` is ignored: that leader has already been
         /// recovered, and this master is about to join it.
         private func requireClusterDown(_ log: OfflineStatus.Contents?) throws {
             guard let log, let identity = log.nodeState.identity else { return }
@@ -213,7 +213,7 @@ extension RaftCommand {
                 log.membership.members.map(\.address) + log.hints.map(\.address)
             let living = try MasterStatus.first(of: addresses) {
                 $0.topologyID == identity.cluster.description && $0.leader != nil
-                    && $0.topologyEpoch ?? 0 <= identity.epoch
+                    && $0.topologyEpoch ?? 0 <= identity.recoveryNumber
             }
             guard let living else { return }
             throw CommandFailure.state(
@@ -289,11 +289,13 @@ extension RaftCommand {
                 throw CommandFailure.state("\(file): no such file")
             }
             guard let cluster = ClusterID(memory.topologyID),
-                // Raise the cluster's recovery epoch, so that the new master supersedes the lost
+                // Raise the cluster's recovery number, so that the new master supersedes the lost
                 // ones. The random part keeps two independent runs of this command from choosing
                 // the same value.
-                let identity = ClusterIdentity(cluster: cluster, epoch: memory.epoch)
-                    .next(mark: .random(in: 0 ... .max))
+                let identity = ClusterIdentity(
+                    cluster: cluster, recoveryNumber: memory.recoveryNumber
+                )
+                .next(mark: .random(in: 0 ... .max))
             else {
                 throw CommandFailure.state(
                     "\(file) does not name a cluster of weed masters: start a new master, and the "
@@ -309,11 +311,11 @@ extension RaftCommand {
             let node = try CommandFailure.passing { () throws(RaftLogError) in
                 try RaftOffline.adopt(
                     master.raft, identity, address: address,
-                    commands: RescueMargins.adoption(epoch: identity.epoch))
+                    commands: RescueMargins.adoption(recoveryNumber: identity.recoveryNumber))
             }
             Terminal.out(
                 "node \(NodeName(id: node)) is the only master of cluster \(cluster), epoch "
-                    + "\(identity.epoch). Start it with this -mdir, and other masters with an "
+                    + "\(identity.recoveryNumber). Start it with this -mdir, and other masters with an "
                     + "empty -mdir and -peers=\(address). Drains are lost: start them again")
         }
 

@@ -68,7 +68,7 @@ enum RaftStatusText {
         let vote = log.hardState.vote
         let removal = log.nodeState.removedAt.map { " at entry \($0)" } ?? ""
         var lines = [
-            "  epoch     \(log.nodeState.identity?.epoch ?? 0)",
+            "  epoch     \(log.nodeState.identity?.recoveryNumber ?? 0)",
             "  phase     \(log.nodeState.phase)\(removal)",
             "  term      \(log.hardState.term), voted for \(vote == 0 ? "none" : Hexadecimal.text(vote))",
             "  last      entry \(log.lastIndex) of term \(log.lastTerm)",
@@ -97,7 +97,7 @@ enum RaftStatusText {
 
     /// Writes the log's status as fields of a JSON object.
     static func write(_ log: OfflineStatus.Contents, to json: inout JSONWriter) {
-        json.field("epoch", log.nodeState.identity?.epoch ?? 0)
+        json.field("epoch", log.nodeState.identity?.recoveryNumber ?? 0)
         json.field("phase", "\(log.nodeState.phase)")
         json.field("term", log.hardState.term)
         if log.hardState.vote != 0 { json.field("votedFor", Hexadecimal.text(log.hardState.vote)) }

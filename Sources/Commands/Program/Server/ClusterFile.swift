@@ -21,7 +21,7 @@ struct ClusterFile: Sendable {
     private struct Content: Codable {
         var topologyID: String
         var masters: [String]
-        /// The cluster's recovery epoch, which increases with each forced recovery of the masters.
+        /// The cluster's recovery number, which increases with each forced recovery of the masters.
         ///
         /// Earlier releases did not store it.
         var epoch: UInt64?
@@ -59,7 +59,7 @@ struct ClusterFile: Sendable {
                 )
             }
             memory.topologyID = found.topologyID
-            memory.epoch = max(memory.epoch, found.epoch)
+            memory.recoveryNumber = max(memory.recoveryNumber, found.recoveryNumber)
             origin = directory
         }
         if let damage = damages.first, memory.topologyID.isEmpty { throw damage }
@@ -89,7 +89,8 @@ struct ClusterFile: Sendable {
                     + "server belongs to the cluster of -master")
         }
         return ClusterMemory(
-            masters: content.masters, topologyID: content.topologyID, epoch: content.epoch ?? 0)
+            masters: content.masters, topologyID: content.topologyID,
+            recoveryNumber: content.epoch ?? 0)
     }
 
     /// Returns the error message for a configured master that belongs to a different cluster.
@@ -135,7 +136,7 @@ struct ClusterFile: Sendable {
     /// Writes the file to every directory, logging and skipping those that fail.
     func save(_ memory: ClusterMemory) {
         let content = Content(
-            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.epoch)
+            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.recoveryNumber)
         guard let data = try? JSONEncoder().encode(content) else { return }
         for directory in directories {
             do throws(DiskError) {

@@ -46,7 +46,7 @@ package struct Catalog: Sendable, Hashable {
 
     /// The catalog's id; 0 while the catalog is not enabled.
     ///
-    /// It is a hash of the cluster's id and its recovery epoch, a number that `weed raft recover`
+    /// It is a hash of the cluster's id and its recovery number, which `weed raft recover`
     /// raises.
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
@@ -157,9 +157,9 @@ package struct Catalog: Sendable, Hashable {
         volumePages = volumePages.filter { pages[$0] != nil }
     }
 
-    /// Returns the nonzero ``authority`` for a cluster's id and recovery epoch.
-    package static func authority(cluster: String, epoch: UInt64) -> UInt64 {
-        max(1, DirectoryID("\(cluster)/\(epoch)").bits)
+    /// Returns the nonzero ``authority`` for a cluster's id and recovery number.
+    package static func authority(cluster: String, recoveryNumber: UInt64) -> UInt64 {
+        max(1, DirectoryID("\(cluster)/\(recoveryNumber)").bits)
     }
 
     /// Stores or removes a row without checking its revision; returns `false` if there is no room.

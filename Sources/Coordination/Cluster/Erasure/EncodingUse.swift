@@ -9,7 +9,7 @@ extension ObservedReplica {
     /// The bytes that the replica takes on its own disk.
     package var localSize: UInt64 { base == nil ? info.size : status?.localSize ?? 0 }
 
-    /// The share of the volume that a vacuum would drop, or move from the tail into shards.
+    /// The share of the volume that a vacuum would drop, or move from the appendix into shards.
     var reclaimableShare: Double {
         info.reclaimableShare(on: base, hasDamage: status?.damagedFiles != 0)
     }

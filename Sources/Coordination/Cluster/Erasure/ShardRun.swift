@@ -88,10 +88,10 @@ struct ShardRun: Sendable {
             }
             throw error
         }
-        let tokens = before.copies.map(\.status.token)
+        let nonces = before.copies.map(\.status.nonce)
         let isShown = try await job.environment.wait(within: JobRun.reportTimeout) { _, map, _ in
             let written = ShardSet(before.encoding, among: map.shards(of: id)).intact.filter {
-                !tokens.contains($0.status.token) && !map.isDrained($0)
+                !nonces.contains($0.status.nonce) && !map.isDrained($0)
             }.map(\.location)
             return targets.allSatisfy { written.contains($0.location) } ? true : nil
         }
@@ -138,10 +138,10 @@ struct ShardRun: Sendable {
         }
         var read: [ObservedShard] = []
         for result in results { read += try result.get() }
-        // Later steps take damage and tokens from heartbeats.
-        let tokens = copies.map(\.status.token)
+        // Later steps take damage and nonces from heartbeats.
+        let nonces = copies.map(\.status.nonce)
         try await job.awaitReport(within: .seconds(5)) { now in
-            !now.shards.contains { tokens.contains($0.status.token) }
+            !now.shards.contains { nonces.contains($0.status.nonce) }
         }
         return read
     }
@@ -172,7 +172,7 @@ struct ShardRun: Sendable {
     func removeCopy(_ shard: ShardID, from server: ServerKey, keeping other: ServerKey)
         async throws(StepError)
     {
-        // The token must be older than the verification. Another leader that keeps this copy
+        // The nonce must be older than the verification. Another leader that keeps this copy
         // verifies it first, which makes the removal fail.
         let shards = try readyShards(shard.encoding, in: try job.currentReplicas())
         let copies = shards.copies.filter { $0.status.id == shard }
@@ -185,7 +185,7 @@ struct ShardRun: Sendable {
 
     func remove(_ copies: [ObservedShard]) async throws(StepError) {
         let results = await copies.inParallel { copy throws(StepError) in
-            try await perform(.remove(copy.status.id, token: copy.status.token), on: copy.server)
+            try await perform(.remove(copy.status.id, nonce: copy.status.nonce), on: copy.server)
         }
         for case .failure(let error) in results where error.kind != .notFound { throw error }
         _ = try await job.environment.wait(within: .seconds(5)) { _, map, _ in

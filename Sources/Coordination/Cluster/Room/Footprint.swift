@@ -30,7 +30,7 @@ struct Footprint {
         (bytes + files * 104, files * 120)
     }
 
-    /// The space of one thin replica without a tail.
+    /// The space of one thin replica without an appendix.
     var thin: UInt64 { files * (Self.tableRowBytes + Self.fingerprintedEntryBytes) }
 
     /// Returns the space of the shards and of `copies` thin replicas.

@@ -35,8 +35,8 @@ extension JobRun {
         var reply = try await direct(member, .heal(from: peers, readsAll: readsAll))
         let doubtful = others.filter(set.hasDoubtfulBase).compactMap { $0.peer() }
         guard reply.status.damagedFiles > 0, !doubtful.isEmpty else { return reply }
-        // A replica without its shards still has its tail. What it cannot supply does not count as
-        // unresolved, or that replica could never be deleted.
+        // A replica without its shards still has its appendix. What it cannot supply does not count
+        // as unresolved, or that replica could never be deleted.
         let second = try await direct(member, .heal(from: doubtful, readsAll: false))
         (reply.status, reply.files) = (second.status, reply.files + second.files)
         return reply

@@ -177,7 +177,9 @@ extension Bootstrap {
             guard hello.phase == .member, mayJoin(hello), let identity = hello.identity else {
                 return
             }
-            if let known = found, known.identity.epoch >= identity.epoch { return }
+            if let known = found, known.identity.recoveryNumber >= identity.recoveryNumber {
+                return
+            }
             found = (identity, address, hello.leader)
         }
         for (contact, hello) in respondingListed { consider(hello, contact.address) }

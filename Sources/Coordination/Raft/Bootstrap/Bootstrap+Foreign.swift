@@ -120,8 +120,8 @@ extension Bootstrap {
             let text =
                 isOther
                 ? "\(address) is in cluster \(theirs.cluster), this master is in \(identity.cluster)"
-                : "\(address) is in stale epoch \(theirs.epoch) of this cluster, which is in epoch "
-                    + "\(identity.epoch); run weed raft reset there"
+                : "\(address) is in stale epoch \(theirs.recoveryNumber) of this cluster, which is in epoch "
+                    + "\(identity.recoveryNumber); run weed raft reset there"
             lines.append(
                 RepeatedLogLine(
                     subject: "foreign \(address)", text: text, issue: isOther ? .otherCluster : nil)

@@ -120,7 +120,7 @@ extension Bootstrap {
         for address in known.isEmpty ? missing : known { actions.append(.dialNow(address)) }
     }
 
-    /// Handles a peer whose cluster id or recovery epoch differs from this node's.
+    /// Handles a peer whose cluster id or recovery number differs from this node's.
     ///
     /// If the peer has been through a later forced recovery of this cluster, this node stops
     /// serving. A node that is still joining and has an empty log joins the recovered cluster
@@ -129,11 +129,11 @@ extension Bootstrap {
         guard let identity, let theirs = hello.identity, persisting == nil else { return }
         if theirs.cluster != identity.cluster {
             checkAddressClaim(hello)
-        } else if theirs.epoch > identity.epoch, hello.phase == .member {
+        } else if theirs.recoveryNumber > identity.recoveryNumber, hello.phase == .member {
             if phase == .joining, (status?.lastIndex ?? 0) == 0 {
                 join(theirs, at: address)
             } else {
-                stopServing(BootstrapMessages.leftBehind(theirs.epoch))
+                stopServing(BootstrapMessages.leftBehind(theirs.recoveryNumber))
             }
         }
     }

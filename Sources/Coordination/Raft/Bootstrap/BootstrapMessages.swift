@@ -54,8 +54,8 @@ enum BootstrapMessages {
             + "empty -mdir and -peers=\(address)"
     }
 
-    static func leftBehind(_ epoch: UInt64) -> String {
-        "cluster was recovered without this master (epoch \(epoch)), so ask the others. To use it "
+    static func leftBehind(_ recoveryNumber: UInt64) -> String {
+        "cluster was recovered without this master (epoch \(recoveryNumber)), so ask the others. To use it "
             + "again, stop it and run `weed raft reset` on its -mdir"
     }
 

@@ -103,8 +103,9 @@ extension JoinCoordinator {
             if let theirs = hello.identity, let mine = status.identity, theirs != mine {
                 return .refused(
                     reason:
-                        "\(job.address) is in cluster \(theirs.cluster) (epoch \(theirs.epoch)), "
-                        + "not \(mine.cluster) (epoch \(mine.epoch)); run weed raft reset there")
+                        "\(job.address) is in cluster \(theirs.cluster) (epoch \(theirs.recoveryNumber)), "
+                        + "not \(mine.cluster) (epoch \(mine.recoveryNumber)); run weed raft reset there"
+                )
             }
             // A delayed join request must not re-add a member that has since been removed.
             let wasMember = job.kind == .join && hello.phase == .member

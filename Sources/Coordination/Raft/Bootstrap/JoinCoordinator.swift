@@ -180,7 +180,7 @@ public struct JoinCoordinator: Sendable {
         if let mine = current?.identity, mine != identity {
             let reason =
                 mine.cluster == identity.cluster
-                ? "this cluster is in epoch \(mine.epoch), the request is for epoch \(identity.epoch)"
+                ? "this cluster is in epoch \(mine.recoveryNumber), the request is for epoch \(identity.recoveryNumber)"
                 : "this is cluster \(mine.cluster), the request is for \(identity.cluster)"
             finish(job, .refused(reason: reason))
         } else if let rejectionReason = connection.rejectionReason(to: job.address) {

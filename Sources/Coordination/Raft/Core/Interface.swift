@@ -157,7 +157,7 @@ public struct RaftStatus: Sendable, Hashable {
     public var successor: NodeID?
     /// The indexes of the last committed, applied, appended and persisted entries.
     public var commit, applied, lastIndex, durableIndex: LogIndex
-    /// The cluster's id and recovery epoch, or `nil` if the node belongs to no cluster yet.
+    /// The cluster's id and recovery number, or `nil` if the node belongs to no cluster yet.
     public var identity: ClusterIdentity?
     /// The latest membership in the log, committed or not.
     public var membership: Membership

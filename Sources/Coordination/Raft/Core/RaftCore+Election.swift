@@ -7,7 +7,8 @@ extension RaftCore {
     /// - A former voter whose removal is not committed yet.
     /// - A learner that was asked for a pre-vote by a node with a less up-to-date log.
     var mayCampaign: Bool {
-        guard removedAt == nil, history.latest.identity?.epoch ?? 0 >= epoch else { return false }
+        guard removedAt == nil, history.latest.identity?.recoveryNumber ?? 0 >= recoveryNumber
+        else { return false }
         if history.latest.membership.isVoter(id) || mayCampaignAsLearner { return true }
         guard history.latest.index > commit else { return false }
         return history.previous?.membership.isVoter(id) ?? false

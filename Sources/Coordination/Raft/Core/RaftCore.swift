@@ -6,11 +6,12 @@
 public struct RaftCore: Sendable {
     let id: NodeID
     let settings: RaftSettings
-    /// The cluster's recovery epoch, which increases with each `weed raft recover`.
+    /// The cluster's recovery number, which increases with each `weed raft recover`.
     ///
     /// This node does not campaign while the latest membership in its log is from an earlier
-    /// recovery epoch. The driver raises it if the cluster is recovered while this node is joining.
-    package var epoch: UInt64
+    /// recovery number. The driver raises it if the cluster is recovered while this node is
+    /// joining.
+    package var recoveryNumber: UInt64
     var random: SplitMix64
     /// The latest time passed to any call.
     var now: Milliseconds
@@ -79,18 +80,20 @@ public struct RaftCore: Sendable {
     /// ``applied(_:)`` if the state machine is ahead of it.
     ///
     /// - Parameters:
-    ///   - epoch: The stored recovery epoch. A node whose log `weed raft recover` cleared does
-    ///     not campaign until it has received the entry that began this epoch.
+    ///   - recoveryNumber: The stored recovery number. A node whose log `weed raft recover`
+    ///     cleared does not campaign until it has received the entry that began this recovery
+    ///     number.
     ///   - seed: The seed for randomized election timeouts.
     ///   - now: The present time.
     /// - Throws: If an entry cannot be decoded or the log is inconsistent.
     public init(
-        id: NodeID, image: LogImage, epoch: UInt64 = 0, settings: RaftSettings = RaftSettings(),
+        id: NodeID, image: LogImage, recoveryNumber: UInt64 = 0,
+        settings: RaftSettings = RaftSettings(),
         seed: UInt64, now: Milliseconds
     ) throws(RaftCodingError) {
         (log, history) = try RaftCore.restore(image)
         self.id = id
-        self.epoch = epoch
+        self.recoveryNumber = recoveryNumber
         self.settings = settings
         self.now = now
         random = SplitMix64(seed: seed)

@@ -36,7 +36,7 @@ extension Driver {
             remember(hints)
         case .startCore(let identity):
             // A core that exists may have writes under way, so it cannot be loaded anew.
-            if core == nil { startCore() } else { core?.epoch = identity.epoch }
+            if core == nil { startCore() } else { core?.recoveryNumber = identity.recoveryNumber }
         case .join(let address, let request):
             ask(address, Frame(kind: .joinRequest, payload: request.encoded)) {
                 $0.bootstrap?.handleJoinResponse($1, from: address, now: $0.now)
@@ -128,7 +128,8 @@ extension Driver {
                 }
             isStateNew = true
             core = try RaftCore(
-                id: node, image: image, epoch: storage.log.nodeState.identity?.epoch ?? 0,
+                id: node, image: image,
+                recoveryNumber: storage.log.nodeState.identity?.recoveryNumber ?? 0,
                 settings: settings,
                 seed: UInt64.random(in: 0 ... .max), now: now)
             propagatedStatus = nil

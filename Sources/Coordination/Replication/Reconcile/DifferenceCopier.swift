@@ -56,7 +56,7 @@ struct DifferenceCopier {
     /// choice.
     private static func latest(_ row: ReplicaDiff.Row) -> Int? {
         func rank(_ state: Key) -> (UInt64, Int, UInt64) {
-            (state.stamp, state.isDeleted ? 1 : 0, state.content ?? 0)
+            (state.appendTime, state.isDeleted ? 1 : 0, state.content ?? 0)
         }
         var (best, source) = (row.own, Int?.none)
         for case (let position, let state?) in row.others.enumerated()
@@ -154,7 +154,9 @@ struct DifferenceCopier {
 
     private mutating func store(_ records: [FetchedRecord]) async throws(StepError) {
         try await apply(
-            records.map { .write($0.key, cookie: $0.cookie, content: $0.content, stamp: $0.stamp) },
+            records.map {
+                .write($0.key, cookie: $0.cookie, content: $0.content, appendTime: $0.appendTime)
+            },
             saving: savesDisplaced ? records.map(\.key) : [])
     }
 
@@ -182,7 +184,7 @@ struct DifferenceCopier {
                     guard let copy = try? volume.keyState(version.key),
                         copy.fingerprint == version.fingerprint
                     else { continue }
-                    volume.originalTimes.note(copy, from: version.stamp)
+                    volume.originalTimes.note(copy, from: version.appendTime)
                 }
             }
             try volume.reconcile(changes)

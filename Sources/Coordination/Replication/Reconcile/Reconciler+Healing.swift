@@ -82,7 +82,7 @@ extension Reconciler {
                 let copies = records.compactMap { record in
                     let change = ReconciledChange.write(
                         record.key, cookie: record.cookie, content: record.content,
-                        stamp: record.stamp)
+                        appendTime: record.appendTime)
                     return states[record.key].map { (change: change, ifState: $0) }
                 }
                 repaired.value.add(UInt64(try volume.replaceDamaged(copies)), ordering: .relaxed)

@@ -10,12 +10,12 @@ struct FetchedRecord: Sendable {
     /// The hash of content and metadata that the file will have in the local replica.
     let fingerprint: UInt64
     /// The length and append time of the record on the peer.
-    let length, stamp: UInt64
+    let length, appendTime: UInt64
 
     var checksum: UInt32 { content.checksum ?? 0 }
 
     init(
-        _ record: ReceivedRecord, length: UInt64, stamp: UInt64, for volume: Volume
+        _ record: ReceivedRecord, length: UInt64, appendTime: UInt64, for volume: Volume
     ) throws(NeedleError) {
         // The peer sends only live files, so a record without data is an empty file, not a
         // tombstone.
@@ -23,7 +23,7 @@ struct FetchedRecord: Sendable {
             if case .deleteOrEmpty = record.change { record.emptied.change } else { record.change }
         guard case .write(let content) = change else { throw .invalid("it is a delete") }
         (key, cookie, self.content) = (record.key, record.cookie, content)
-        (self.length, self.stamp) = (length, stamp)
+        (self.length, self.appendTime) = (length, appendTime)
         fingerprint = volume.fingerprint(key: key, cookie: cookie, content: content)
     }
 }
@@ -44,7 +44,7 @@ struct RecordFetcher {
     /// A partially received record.
     private struct Partial: Sendable {
         var receiver: RecordReceiver
-        let length, stamp: UInt64
+        let length, appendTime: UInt64
         var received: UInt64 = 0
     }
 
@@ -103,7 +103,7 @@ struct RecordFetcher {
                         receiver: try RecordReceiver(
                             header: Array(piece.bytes.prefix(header)),
                             version: UInt32(piece.version), for: volume), length: piece.length,
-                        stamp: piece.stamp)
+                        appendTime: piece.appendTime)
                 }
             guard record.length == piece.length, !piece.bytes.isEmpty else {
                 return .garbled("it was replaced while it was read")
@@ -116,7 +116,8 @@ struct RecordFetcher {
                 return nil
             }
             let fetched = try FetchedRecord(
-                record.receiver.finish(), length: record.length, stamp: record.stamp, for: volume)
+                record.receiver.finish(), length: record.length, appendTime: record.appendTime,
+                for: volume)
             return fetched.key == piece.key ? .intact(fetched) : .garbled("it has another key")
         } catch .invalid(let reason) {
             return .garbled(reason)

@@ -21,7 +21,7 @@ struct ReplicaDiff {
         /// A file counts only if it is known to be the peer's newest version.
         func keepingChanges(after time: UInt64) -> Row {
             let later = others.map { state -> PeerReadReply.Key? in
-                guard let state, state.stamp > time else { return nil }
+                guard let state, state.appendTime > time else { return nil }
                 let isCurrent =
                     state.followsGaps && state.fingerprint != KeyState.unknownFingerprint
                 return state.isDeleted || isCurrent ? state : nil

@@ -56,7 +56,8 @@ struct ReplicaSource {
             from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit
         ).map {
             PeerReadReply.Key(
-                key: $0.key, fingerprint: $0.fingerprint, stamp: volume.originalTimes.time(of: $0),
+                key: $0.key, fingerprint: $0.fingerprint,
+                appendTime: volume.originalTimes.time(of: $0),
                 isDeleted: $0.isDeleted,
                 isDamaged: damaged.contains($0.key),
                 followsGaps: isIncomplete && !volume.mayBeOutdated($0.key))
@@ -158,7 +159,7 @@ struct ReplicaSource {
             (piece.length, piece.checksums) = (remains.length, remains.checksums)
         case .intact(let record):
             piece.condition = .present
-            (piece.version, piece.stamp) = (record.version, record.stamp)
+            (piece.version, piece.appendTime) = (record.version, record.appendTime)
             piece.length = record.length
             piece.bytes = try record.bytes(from: offset, limit: PeerRead.byteLimit)
         }

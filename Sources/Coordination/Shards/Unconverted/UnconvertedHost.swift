@@ -164,9 +164,9 @@ package final class UnconvertedHost: Sendable {
             } catch {
                 throw StepError(error)
             }
-        case .remove(let id, let token):
+        case .remove(let id, let nonce):
             guard let shards = find(id.volume)?.shards else { break }
-            guard let freeze = shards.freeze, freeze == (id.encoding, token) else {
+            guard let freeze = shards.freeze, freeze == (id.encoding, nonce) else {
                 throw StepError(.stale, "\(id) has been reopened")
             }
             try remove([id.number], of: shards)

@@ -7,8 +7,8 @@ internal import Synchronization
 
 /// This server's files of one volume that SeaweedFS has erasure-coded; methods that throw block.
 final class UnconvertedShards: Sendable {
-    /// The conversion for which the shards are frozen, and the token that a removal must name.
-    typealias Freeze = (encoding: EncodingID, token: UInt64)
+    /// The conversion for which the shards are frozen, and the nonce that a removal must name.
+    typealias Freeze = (encoding: EncodingID, nonce: UInt64)
 
     private struct State {
         var shards: [Int: UnconvertedFile] = [:]
@@ -115,7 +115,7 @@ final class UnconvertedShards: Sendable {
             var status = ShardStatus(
                 ShardID(volume: name.id, encoding: freeze.encoding, number: number))
             (status.collection, status.diskID) = (name.collection, UInt32(file.directory.number))
-            (status.ratio, status.size, status.token) = (settings.ratio, file.size, freeze.token)
+            (status.ratio, status.size, status.nonce) = (settings.ratio, file.size, freeze.nonce)
             return status
         }
     }
@@ -268,7 +268,7 @@ final class UnconvertedShards: Sendable {
 
     /// Durably stops deletes, and hides the shards from SeaweedFS and from earlier releases.
     func freeze(as encoding: EncodingID) throws(StepError) {
-        let token = environment.random()
+        let nonce = environment.random()
         try files.withLock { files throws(StepError) in
             guard freeze?.encoding != encoding, let shard = shards.first?.value else { return }
             for place in files.indices {
@@ -281,7 +281,7 @@ final class UnconvertedShards: Sendable {
                 files.append(marker)
                 try access(marker) { try $0.disk.syncDirectory($0.folder) }
             }
-            state.withLock { $0.freeze = (encoding, token) }
+            state.withLock { $0.freeze = (encoding, nonce) }
         }
     }
 

@@ -38,7 +38,7 @@ extension ShardOperation {
                     source: message.hasOpenID ? .replica(message.openID) : .shards(sources),
                     targets: try locations(message.targets)))
         case .verify: self = .verify(id)
-        case .remove: self = .remove(id, token: message.token)
+        case .remove: self = .remove(id, nonce: message.token)
         case .extract:
             self = .extract(
                 ShardExtraction(
@@ -67,8 +67,8 @@ extension ShardOperation {
             case .shards(let sources): message.sources = sources.map(\.message)
             }
         case .verify(let id): (code, message.id) = (.verify, id.message)
-        case .remove(let id, let token):
-            (code, message.id, message.token) = (.remove, id.message, token)
+        case .remove(let id, let nonce):
+            (code, message.id, message.token) = (.remove, id.message, nonce)
         case .extract(let extraction):
             name(extraction.volume, extraction.encoding.id)
             (code, message.acceptsLoss) = (.extract, extraction.acceptsLoss)

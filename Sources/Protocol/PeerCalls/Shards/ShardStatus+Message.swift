@@ -23,7 +23,7 @@ extension ShardStatus {
         self.init(id)
         (collection, diskID) = (message.collection, message.diskID)
         ratio = ShardRatio(data: Int(message.dataShards), parity: Int(message.parityShards))
-        (size, checksum, token) = (message.size, message.checksum, message.token)
+        (size, checksum, nonce) = (message.size, message.checksum, message.token)
         (isDamaged, isScrubOverdue) = (message.isDamaged, message.scrubOverdue)
     }
 
@@ -32,7 +32,7 @@ extension ShardStatus {
             ($0.id, $0.collection, $0.diskID) = (id.message, collection, diskID)
             $0.dataShards = UInt32(ratio?.data ?? 0)
             $0.parityShards = UInt32(ratio?.parity ?? 0)
-            ($0.size, $0.checksum, $0.token) = (size, checksum, token)
+            ($0.size, $0.checksum, $0.token) = (size, checksum, nonce)
             ($0.isDamaged, $0.scrubOverdue) = (isDamaged, isScrubOverdue)
         }
     }

@@ -66,7 +66,7 @@ package struct PeerReadReply: Sendable, Hashable {
         package var key: NeedleKey
         package var fingerprint: UInt64
         /// The write time in Unix nanoseconds.
-        package var stamp: UInt64
+        package var appendTime: UInt64
         package var isDeleted: Bool
         /// Whether the record is known to be unreadable.
         package var isDamaged: Bool
@@ -74,12 +74,13 @@ package struct PeerReadReply: Sendable, Hashable {
         package var followsGaps: Bool
 
         package init(
-            key: NeedleKey, fingerprint: UInt64, stamp: UInt64, isDeleted: Bool, isDamaged: Bool,
+            key: NeedleKey, fingerprint: UInt64, appendTime: UInt64, isDeleted: Bool,
+            isDamaged: Bool,
             followsGaps: Bool = false
         ) {
             self.key = key
             self.fingerprint = fingerprint
-            self.stamp = stamp
+            self.appendTime = appendTime
             self.isDeleted = isDeleted
             self.isDamaged = isDamaged
             self.followsGaps = followsGaps
@@ -102,7 +103,7 @@ package struct PeerReadReply: Sendable, Hashable {
         /// The format version of the data file.
         package var version: UInt8 = 0
         /// When the record was written, in unix nanoseconds.
-        package var stamp: UInt64 = 0
+        package var appendTime: UInt64 = 0
         /// The size of the whole record in bytes.
         ///
         /// For a damaged record, the size helps to identify the file's version, and is set only if

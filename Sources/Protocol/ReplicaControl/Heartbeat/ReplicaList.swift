@@ -60,7 +60,7 @@ extension ShardStatus {
         var hash = WordHash(seed: 3)
         hash.add(id.encoding, UInt64(id.number), collection.stableHash)
         hash.add(UInt64(diskID), UInt64(ratio?.data ?? 0), UInt64(ratio?.parity ?? 0))
-        hash.add(size, UInt64(checksum), token)
+        hash.add(size, UInt64(checksum), nonce)
         hash.add(isDamaged)
         hash.add(isScrubOverdue)
         return hash.finished(with: id.volume)

@@ -6,10 +6,11 @@ package import Model
 package enum ShardOperation: Sendable, Hashable {
     /// Computes shards and streams them to their targets; replies with the complete encoding.
     case write(ShardWrite)
-    /// Reads a shard from disk and renews its token; replies with its status, even if it is damaged.
+    /// Reads a shard from disk and renews its nonce; replies with its status, even if it is
+    /// damaged.
     case verify(ShardID)
-    /// Deletes a shard; fails with ``StepError/Kind/stale`` if its token has changed.
-    case remove(ShardID, token: UInt64)
+    /// Deletes a shard; fails with ``StepError/Kind/stale`` if its nonce has changed.
+    case remove(ShardID, nonce: UInt64)
     /// Builds a full, joining replica from shards alone.
     case extract(ShardExtraction)
     /// Durably stops deletes in the server's SeaweedFS shards of a volume, before their conversion.

@@ -20,8 +20,8 @@ package struct ShardStatus: Sendable, Hashable {
     package var isDamaged = false
     /// A random number that changes whenever the shard is opened, written or verified.
     ///
-    /// A removal names the token, so two leaders cannot each delete the copy that the other kept.
-    package var token: UInt64 = 0
+    /// A removal names the nonce, so two leaders cannot each delete the copy that the other kept.
+    package var nonce: UInt64 = 0
     /// Whether the shard has not been verified within the server's scrub period.
     package var isScrubOverdue = false
 

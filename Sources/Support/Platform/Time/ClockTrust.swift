@@ -5,14 +5,14 @@
 package struct ClockTrust: Sendable, Equatable {
     /// The largest difference between two clocks that counts as none.
     package static let tolerance: Int64 = 5
-    /// How long a new time must last before it is trusted without a witness.
+    /// How long a new time must last before it is trusted without a reference.
     package static let wait: Int64 = 3600
-    /// How long a new time must last before a witness can vouch for it.
+    /// How long a new time must last before a reference can vouch for it.
     ///
-    /// A witness may have compared the clocks before the jump.
+    /// A reference may have compared the clocks before the jump.
     package static let settling: Int64 = 30
-    /// The number of steps above which the oldest are merged.
-    package static let stepLimit = 16
+    /// The number of corrections above which the oldest are merged.
+    package static let correctionLimit = 16
 
     /// Both clocks of this machine at one moment.
     package struct Reading: Sendable, Equatable {
@@ -27,7 +27,7 @@ package struct ClockTrust: Sendable, Equatable {
     }
 
     /// What another process says about the time.
-    package struct Witness: Sendable {
+    package struct Reference: Sendable {
         /// How far its time is ahead of this wall clock.
         package var lead: Int64
         /// Whether it is on another machine and does not doubt its own clock.
@@ -45,13 +45,13 @@ package struct ClockTrust: Sendable, Equatable {
     private var steady: Reading
     /// The offset that was trusted last.
     private var anchor: Int64
-    /// The lowest offset that stored times may have which no step accounts for.
+    /// The lowest offset that stored times may have which no correction accounts for.
     private var lowest: Int64
     /// The offset that is certain after a restart, while the length of the downtime is not.
     private var proven: Int64?
-    /// The offset of the earliest witness, as last heard.
-    private var witnessed: Int64?
-    private var steps: [TrustedTime.Step] = []
+    /// The offset of the earliest reference, as last heard.
+    private var referenceOffset: Int64?
+    private var corrections: [TrustedTime.Correction] = []
 
     /// Starts by trusting the clock, or only as far as `reached`, a time known to have passed.
     package init(_ now: Reading, reached: Int64? = nil) {
@@ -61,19 +61,19 @@ package struct ClockTrust: Sendable, Equatable {
 
     /// The time by which data may be destroyed.
     package var time: TrustedTime {
-        TrustedTime(seconds: UInt64(clamping: reading.wall - lag), steps: steps)
+        TrustedTime(seconds: UInt64(clamping: reading.wall - lag), corrections: corrections)
     }
 
     /// How far the trusted time is behind the wall clock.
-    package var lag: Int64 { max(doubt, witnessed.map(excess) ?? 0) }
+    package var lag: Int64 { max(doubt, referenceOffset.map(excess) ?? 0) }
 
     /// How far the clock has jumped ahead without being trusted yet.
     package var jump: Int64 { excess(over: lowest) }
 
-    /// The part of ``lag`` that does not come from witnesses.
+    /// The part of ``lag`` that does not come from references.
     package var doubt: Int64 { max(jump, proven.map(excess) ?? 0) }
 
-    private var isContradicted: Bool { witnessed.map(excess) ?? 0 > 0 }
+    private var isContradicted: Bool { referenceOffset.map(excess) ?? 0 > 0 }
 
     private func excess(over offset: Int64) -> Int64 {
         reading.offset - offset > Self.tolerance ? reading.offset - offset : 0
@@ -87,28 +87,30 @@ package struct ClockTrust: Sendable, Equatable {
         if jump > 0, abs(now.offset - anchor) <= Self.tolerance { acceptJump() }
         guard now.monotonic - steady.monotonic >= Self.wait, !isContradicted else { return }
         accept()
-        // A step to a time that was taken back would otherwise hold new files until that time.
-        for index in steps.indices {
-            steps[index].end = min(steps[index].end, UInt64(clamping: now.wall))
+        // A correction to a time that was taken back would otherwise hold new files until that
+        // time.
+        for index in corrections.indices {
+            corrections[index].end = min(corrections[index].end, UInt64(clamping: now.wall))
         }
     }
 
-    /// Replaces the witnesses, which were compared with the latest reading.
+    /// Replaces the references, which were compared with the latest reading.
     ///
-    /// If there are none, the earlier ones still count, because a silent witness has not recanted.
-    package mutating func hear(_ witnesses: [Witness]) {
-        guard let earliest = witnesses.map(\.lead).min() else { return }
-        witnessed = reading.offset + earliest
+    /// If there are none, the earlier ones still count, because a silent reference has not
+    /// recanted.
+    package mutating func hear(_ references: [Reference]) {
+        guard let earliest = references.map(\.lead).min() else { return }
+        referenceOffset = reading.offset + earliest
         guard !isContradicted, reading.monotonic - steady.monotonic >= Self.settling,
-            witnesses.contains(where: { $0.isIndependent && abs($0.lead) <= Self.tolerance })
+            references.contains(where: { $0.isIndependent && abs($0.lead) <= Self.tolerance })
         else { return }
         accept()
     }
 
-    /// Trusts the clock and all stored times on an operator's word, until a witness objects.
+    /// Trusts the clock and all stored times on an operator's word, until a reference objects.
     package mutating func confirm() {
-        (anchor, lowest, proven, witnessed) = (reading.offset, reading.offset, nil, nil)
-        (steps, isConfirmed) = ([], true)
+        (anchor, lowest, proven, referenceOffset) = (reading.offset, reading.offset, nil, nil)
+        (corrections, isConfirmed) = ([], true)
     }
 
     private mutating func accept() {
@@ -116,18 +118,20 @@ package struct ClockTrust: Sendable, Equatable {
         (anchor, proven) = (reading.offset, nil)
     }
 
-    /// Records the jump as a step, since it may have corrected a clock that dated files too early.
+    /// Records the jump as a correction, since it may have corrected a clock that dated files too
+    /// early.
     private mutating func acceptJump() {
-        add(step: jump, end: steady.wall + Self.tolerance)
+        add(correction: jump, end: steady.wall + Self.tolerance)
         lowest = reading.offset
     }
 
-    private mutating func add(step seconds: Int64, end: Int64) {
-        steps.append(.init(end: UInt64(clamping: end), seconds: UInt64(clamping: seconds)))
-        guard steps.count > Self.stepLimit else { return }
-        let first = steps.removeFirst()
-        steps[0] = .init(
-            end: max(first.end, steps[0].end), seconds: first.seconds + steps[0].seconds)
+    private mutating func add(correction seconds: Int64, end: Int64) {
+        corrections.append(.init(end: UInt64(clamping: end), seconds: UInt64(clamping: seconds)))
+        guard corrections.count > Self.correctionLimit else { return }
+        let first = corrections.removeFirst()
+        corrections[0] = .init(
+            end: max(first.end, corrections[0].end), seconds: first.seconds + corrections[0].seconds
+        )
     }
 }
 
@@ -141,44 +145,47 @@ extension ClockTrust {
         fileprivate var anchor, lowest: Int64
         /// The lower of the proven offset and the clock's.
         fileprivate var proven: Int64
-        /// The offset of the earliest witness, or the clock's if there is none.
-        fileprivate var witnessed: Int64
-        fileprivate var steps: [TrustedTime.Step]
+        /// The offset of the earliest reference, or the clock's if there is none.
+        fileprivate var referenceOffset: Int64
+        fileprivate var corrections: [TrustedTime.Correction]
 
         /// The stored form, as `docs/reference/format.md` describes it.
         package var numbers: [Int64] {
-            [reading.wall, reading.monotonic, anchor, lowest, proven, witnessed]
-                + steps.flatMap { [Int64(clamping: $0.end), Int64(clamping: $0.seconds)] }
+            [reading.wall, reading.monotonic, anchor, lowest, proven, referenceOffset]
+                + corrections.flatMap { [Int64(clamping: $0.end), Int64(clamping: $0.seconds)] }
         }
 
         /// Decodes ``numbers``; returns `nil` if they are malformed.
         package init?(numbers: [Int64]) {
-            guard (6...6 + 2 * ClockTrust.stepLimit).contains(numbers.count),
+            guard (6...6 + 2 * ClockTrust.correctionLimit).contains(numbers.count),
                 numbers.count.isMultiple(of: 2), numbers.allSatisfy({ $0.magnitude < Self.limit })
             else { return nil }
             reading = Reading(wall: numbers[0], monotonic: numbers[1])
-            (anchor, lowest, proven, witnessed) = (numbers[2], numbers[3], numbers[4], numbers[5])
-            steps = stride(from: 6, to: numbers.count, by: 2).map {
+            (anchor, lowest, proven, referenceOffset) = (
+                numbers[2], numbers[3], numbers[4], numbers[5]
+            )
+            corrections = stride(from: 6, to: numbers.count, by: 2).map {
                 .init(
                     end: UInt64(clamping: numbers[$0]), seconds: UInt64(clamping: numbers[$0 + 1]))
             }
         }
 
         fileprivate init(_ trust: ClockTrust) {
-            (reading, anchor, lowest, steps) = (
-                trust.reading, trust.anchor, trust.lowest, trust.steps
+            (reading, anchor, lowest, corrections) = (
+                trust.reading, trust.anchor, trust.lowest, trust.corrections
             )
             proven = min(trust.proven ?? .max, reading.offset)
-            witnessed = trust.witnessed ?? reading.offset
+            referenceOffset = trust.referenceOffset ?? reading.offset
         }
 
         /// Returns whether the two differ in more than the passing of time.
         package func differs(from other: Memory) -> Bool {
-            let offsets = [reading.offset, anchor, lowest, proven, witnessed]
+            let offsets = [reading.offset, anchor, lowest, proven, referenceOffset]
             let others = [
-                other.reading.offset, other.anchor, other.lowest, other.proven, other.witnessed,
+                other.reading.offset, other.anchor, other.lowest, other.proven,
+                other.referenceOffset,
             ]
-            return steps != other.steps
+            return corrections != other.corrections
                 || zip(offsets, others).contains { abs($0 - $1) > ClockTrust.tolerance }
         }
     }
@@ -192,19 +199,19 @@ extension ClockTrust {
         let before = memory.reading
         if isSameBoot, now.monotonic >= before.monotonic {
             self.init(now)
-            (anchor, lowest, steps) = (memory.anchor, memory.lowest, memory.steps)
+            (anchor, lowest, corrections) = (memory.anchor, memory.lowest, memory.corrections)
             if before.offset - memory.proven > Self.tolerance { proven = memory.proven }
-            if abs(before.offset - memory.witnessed) > Self.tolerance {
-                witnessed = memory.witnessed
+            if abs(before.offset - memory.referenceOffset) > Self.tolerance {
+                referenceOffset = memory.referenceOffset
             }
             observe(now)
             return
         }
-        let lag = before.offset - min(memory.lowest, memory.proven, memory.witnessed)
+        let lag = before.offset - min(memory.lowest, memory.proven, memory.referenceOffset)
         self.init(now, reached: before.wall - lag)
-        steps = memory.steps
-        // The restart may have corrected a clock that had been set back, or was behind a witness.
-        let behind = max(before.offset, memory.anchor, memory.witnessed) - memory.lowest
-        if behind > Self.tolerance { add(step: behind, end: now.wall) }
+        corrections = memory.corrections
+        // The restart may have corrected a clock that had been set back, or was behind a reference.
+        let behind = max(before.offset, memory.anchor, memory.referenceOffset) - memory.lowest
+        if behind > Self.tolerance { add(correction: behind, end: now.wall) }
     }
 }
