@@ -21,7 +21,9 @@ final class RebaseTests {
         try group.drop(2, in: 0, 1)
         try group[0].rebase(to: encoding)
         replica = Replica(group[1], openID: 1, masters: .catalog(authority: 7), now: .zero)
-        replica.change { ($0.status.phase, $0.status.epoch) = (.active, 5) }
+        for phase in [ReplicaPhase.fenced, .active] {
+            replica.change { ($0.status.phase, $0.status.epoch) = (phase, 5) }
+        }
     }
 
     deinit { group.close() }

@@ -35,9 +35,13 @@ package struct MasterState: Sendable, Hashable {
     /// The id of a cluster that lost its masters, and whose volume servers this cluster took over.
     package private(set) var predecessor: String?
     /// The largest volume id given out or reported; 0 when there is none.
-    package private(set) var maxVolumeID: VolumeID = 0
+    package private(set) var maxVolumeID: VolumeID = 0 {
+        didSet { assert(maxVolumeID >= oldValue, "no volume id is allocated twice") }
+    }
     /// The lowest needle key that has not been reserved; key 0 is never assigned.
-    package private(set) var keyCeiling: NeedleKey = 1
+    package private(set) var keyCeiling: NeedleKey = 1 {
+        didSet { assert(keyCeiling >= oldValue, "no key is reserved twice") }
+    }
     /// The last allocations, oldest first.
     package private(set) var allocations: [Allocation] = []
     /// The active drains, and the volumes' members in the format that was used before the catalog.

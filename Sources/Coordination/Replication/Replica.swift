@@ -15,7 +15,17 @@ final class Replica: Sendable {
     struct State {
         /// Announces the changes of the fields that heartbeats report.
         let signal: ChangeSignal
-        var status: ReplicaStatus { didSet { signal.raise() } }
+        var status: ReplicaStatus {
+            didSet {
+                assert(
+                    status.epoch >= oldValue.epoch || status.openID != oldValue.openID,
+                    "an open replica's epoch never falls")
+                assert(
+                    status.phase != .active || [.active, .fenced].contains(oldValue.phase),
+                    "only a fenced replica becomes active")
+                signal.raise()
+            }
+        }
         /// Whether the masters keep no catalog, and so manage no epochs; changes are then
         /// replicated as in SeaweedFS.
         var isUnmanaged = false
@@ -120,6 +130,8 @@ final class Replica: Sendable {
             state.admitted -= 1
             if drains == state.drains { state.admittedLate -= 1 }
             precondition(state.admitted >= 0, "an admission was ended twice")
+            assert(
+                (0...state.admitted).contains(state.admittedLate), "late changes are admitted ones")
             guard state.admitted == state.admittedLate, !state.drainWaiters.isEmpty else {
                 return []
             }
@@ -197,7 +209,9 @@ final class Replica: Sendable {
             let wasUnmanaged = state.isUnmanaged
             state.isUnmanaged = masters == .withoutCatalog
             if case .catalog(let authority) = masters { state.authority = authority }
-            (state.status.openID, state.status.epoch, state.standby) = (openID, 0, nil)
+            var reopened = state.status
+            (reopened.openID, reopened.epoch) = (openID, 0)
+            (state.status, state.standby) = (reopened, nil)
             if wasUnmanaged || state.isUnmanaged {
                 // Keep accepting changes while the new masters take over the volume.
                 state.status.phase = isAlone ? .single : isSealed ? .inactive : .compatibility

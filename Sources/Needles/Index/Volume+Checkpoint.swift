@@ -60,6 +60,9 @@ extension Volume {
         if snapshot.isDirty || environment.sync != .always {
             try sync(generation, through: snapshot.end)
         }
+        assert(
+            state.withLock { !$0.isDirty || $0.end > snapshot.end },
+            "the data below the watermark is synced")
         var checkpoint = try Checkpoint(
             of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
             counts: snapshot.counts)
@@ -74,6 +77,8 @@ extension Volume {
         if let monitor { try monitor.measureLong(commit) } else { try commit() }
         state.withLock { state in
             guard state.generation === generation else { return }
+            assert(checkpoint.watermark >= state.watermark, "the watermark never falls")
+            assert(checkpoint.watermark <= state.end, "the watermark lies within the data")
             state.flushing = nil
             state.largestIndexedKey = max(state.largestIndexedKey, sorted.last?.key ?? 0)
             state.watermark = checkpoint.watermark

@@ -154,6 +154,8 @@ struct CommitBatch: ~Copyable {
         case .bytes: (size, time) = try stage(write, offset, now)
         case .spool(let spool): (size, time) = try append(write, spool, offset, now)
         }
+        assert(kept != nil || time > counts.lastAppend, "append times increase")
+        assert(position == offset + data.length(size: size), "a record is as long as its size says")
         count(write.key, old, offset, data.length(size: size), isDelete: false, time)
         let lifetime = lifetimes.last.flatMap { $0.offset == offset ? $0.lifetime : nil }
         counts.ages.add(write.key, lifetime, bytes: data.length(size: size), appendedAt: time)
@@ -280,6 +282,7 @@ struct CommitBatch: ~Copyable {
         _ key: NeedleKey, _ old: IndexEntry?, _ offset: UInt64, _ length: UInt64, isDelete: Bool,
         _ now: UInt64
     ) {
+        assert(offset.isMultiple(of: 8), "records are aligned")
         counts.count(
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
             ownLength: length, isDelete: isDelete, appendedAt: now)
@@ -437,6 +440,13 @@ struct CommitBatch: ~Copyable {
     }
 
     private func publish() {
+        assert(bufferStart == position, "a batch is written before it is published")
+        assert((start..<position).contains(lastRecord), "the last record lies in the last batch")
+        assert(
+            volume.state.withLock { [start, generation] in
+                $0.end == start && $0.generation.number == generation.number
+            },
+            "a batch starts where the last one ended")
         // Capture fields individually, so that the closure does not copy the whole batch.
         let (end, isDirty) = (position, !mustSync)
         let (isDamageChanged, isDigestLost) = volume.state.withLock {

@@ -410,6 +410,10 @@ package struct Scheduler: Sendable {
     // MARK: Job lifecycle
 
     private mutating func start(_ planned: Job, _ conditions: Conditions) -> Job {
+        assert(
+            (planned.kind.isControl ? controlling : running)[planned.volume] == nil,
+            "a volume runs one job at a time")
+        assert(hasRoom(planned.load, on: planned.servers), "a job starts within the load limits")
         var job = planned
         if job.id == 0, !job.kind.isControl {
             lastID += 1
@@ -427,6 +431,7 @@ package struct Scheduler: Sendable {
 
     private mutating func count(_ job: Job, _ change: Int) {
         loads[job.load, default: 0] += change
+        assert(loads[job.load, default: 0] >= 0, "a job frees only the load that it took")
         for server in job.servers {
             serverLoads[server, default: [:]][job.load, default: 0] += change
             if serverLoads[server]?.values.allSatisfy({ $0 == 0 }) == true {
@@ -496,6 +501,9 @@ package struct Scheduler: Sendable {
         guard var job = removed else { return }
         job.hasCompacted = job.isCompacting && error == nil
         count(job, -1)
+        assert(
+            loads.values.reduce(0, +) == running.count + controlling.count,
+            "the loads count the running jobs")
         claims.end(job, now: conditions.now)
         dirty.append(id)
         if job.load != .light { retryBacklog() }

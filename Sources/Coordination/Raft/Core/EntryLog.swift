@@ -67,6 +67,7 @@ struct EntryLog: Sendable {
     /// Appends an entry, whose index must be `lastIndex + 1`.
     mutating func append(_ entry: Entry) {
         precondition(entry.index == lastIndex + 1, "an entry that leaves a gap in the log")
+        assert(entry.term >= lastTerm, "the terms of a log never fall")
         entries.append(entry)
         totals.append(totals[totals.count - 1] + entry.cost)
     }

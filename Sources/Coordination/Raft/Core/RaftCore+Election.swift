@@ -147,6 +147,7 @@ extension RaftCore {
             reply(.voteReply(isGranted: false), to: message.from)
             return
         }
+        assert(vote == 0 || vote == message.from, "a node votes once in a term")
         vote = message.from
         resetElectionTimer()
         sendAfterPersist(.voteReply(isGranted: true), to: message.from)

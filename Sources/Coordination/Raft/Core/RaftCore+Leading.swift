@@ -5,6 +5,7 @@ extension RaftCore {
     /// Becomes leader and appends a no-op, which commits the entries of earlier terms (Raft paper,
     /// 5.4.2).
     mutating func lead() {
+        assert(hasMajority(granted.contains), "a leader has the votes of a majority")
         become(.leader, term: term, leader: id)
         leadership = Leadership()
         // Use the election's duration as the first sample of commit latency. Like a commit, an
@@ -19,6 +20,17 @@ extension RaftCore {
         leadership.termStart = log.lastIndex + 1
         add(EntryType.noop, payload: [])
         startRound()
+    }
+
+    private func hasMajority(_ counts: (NodeID) -> Bool) -> Bool {
+        let voters = history.latest.membership.voters
+        return 2 * voters.count(where: counts) > voters.count
+    }
+
+    private func hasStored(_ index: LogIndex, on node: NodeID) -> Bool {
+        node == id
+            ? persistence.durableIndex >= index
+            : leadership.peers.contains { $0.id == node && $0.match >= index }
     }
 
     mutating func endLeadership() { leadership = Leadership() }
@@ -187,6 +199,7 @@ extension RaftCore {
             log.term(at: index) == term
         else { return }
         setCommit(index)
+        assert(hasMajority { hasStored(index, on: $0) }, "a majority has each committed entry")
         if let first = leadership.proposed.first, first.index <= index {
             delays.commit.record(now - first.at, now: now)
             leadership.proposed.removeAll { $0.index <= index }

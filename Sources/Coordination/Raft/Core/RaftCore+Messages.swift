@@ -119,7 +119,17 @@ extension RaftCore {
 
     /// Queues a message that does not wait for the disk.
     mutating func send(_ body: Message.Body, to peer: NodeID, term: Term? = nil) {
+        assert(isDurable(body), "a message promises only what is durable")
         out.send.append(Message(from: id, to: peer, term: term ?? self.term, body: body))
+    }
+
+    /// Returns whether the disk has the vote or the entries on which a message's receiver relies.
+    private func isDurable(_ body: Message.Body) -> Bool {
+        switch body {
+        case .vote, .voteReply(isGranted: true): !isVotePending
+        case .appended(let match): match <= persistence.durableIndex
+        default: true
+        }
     }
 
     /// Queues a message to be sent once all current state is durable.

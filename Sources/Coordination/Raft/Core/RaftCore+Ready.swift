@@ -13,6 +13,11 @@ extension RaftCore {
     /// Returns and clears the pending work, or returns `nil` if there is none.
     public mutating func ready() -> Ready? {
         if role == .leader { sendAppends() }
+        assert(appliedIndex <= applying && applying <= commit, "only committed entries are applied")
+        assert(commit <= log.lastIndex, "the log has every committed entry")
+        assert(persistence.durableIndex <= log.lastIndex, "only entries of the log are durable")
+        assert(log.lastTerm <= term, "no entry is from a future term")
+        assert(history.latest.index <= log.lastIndex, "a membership ends with its entry")
         var ready = Ready()
         let hardState = HardState(term: term, vote: vote, commit: commit)
         ready.persist = persistence.next(
@@ -32,6 +37,7 @@ extension RaftCore {
         if applying < end, applying >= log.baseIndex {
             let full = log.firstIndex(costing: settings.applyBytes, after: applying)
             let last = min(end, max(full, applying + 1))
+            assert(last <= persistence.durableIndex, "only durable entries are applied")
             ready.apply = Array(log.slice(applying + 1, through: last))
             applying = last
         }

@@ -17,9 +17,9 @@ public struct RaftCore: Sendable {
     var now: Milliseconds
     var lastTick: Milliseconds
 
-    var term: Term
+    var term: Term { didSet { assert(term >= oldValue, "the term never falls") } }
     var vote: NodeID
-    var commit: LogIndex
+    var commit: LogIndex { didSet { assert(commit >= oldValue, "the commit index never falls") } }
     var log: EntryLog
     var history: MembershipHistory
     var persistence: Persistence
