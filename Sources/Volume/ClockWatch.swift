@@ -2,11 +2,11 @@ import Log
 import Model
 import Needles
 import Platform
-import ReplicaControl
+package import ReplicaControl
 import Synchronization
 
 /// Connects the store's ``TrustedClock`` to the leader, the data directories and the log.
-final class ClockWatch: Sendable {
+package final class ClockWatch: Sendable {
     private struct State {
         /// The leader's wall time minus this machine's monotonic time, as last compared.
         var leaderOffset: Int64?
@@ -41,7 +41,7 @@ final class ClockWatch: Sendable {
     }
 
     /// What heartbeats, status and metrics say about the clock.
-    var status: ClockStatus {
+    package var status: ClockStatus {
         let trust = store.clock.state
         let (leader, isElsewhere) = state.withLock { ($0.leaderOffset, $0.isLeaderElsewhere) }
         let lead = leader.map { trust.reading.wall - trust.reading.monotonic - $0 } ?? 0

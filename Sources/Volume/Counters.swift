@@ -1,12 +1,12 @@
-import Synchronization
+package import Synchronization
 
 /// Request counts by kind, for `/stats/counter`.
-final class Counters: Sendable {
-    let reads = Atomic<UInt64>(0)
-    let writes = Atomic<UInt64>(0)
-    let deletes = Atomic<UInt64>(0)
-    let failures = Atomic<UInt64>(0)
-    let invalidTokens = Atomic<UInt64>(0)
+package final class Counters: Sendable {
+    package let reads = Atomic<UInt64>(0)
+    package let writes = Atomic<UInt64>(0)
+    package let deletes = Atomic<UInt64>(0)
+    package let failures = Atomic<UInt64>(0)
+    package let invalidTokens = Atomic<UInt64>(0)
 
     /// The total number of reads, writes and deletes.
     var requests: UInt64 {
@@ -16,7 +16,7 @@ final class Counters: Sendable {
         ].reduce(0, &+)
     }
 
-    func count(_ counter: borrowing Atomic<UInt64>) {
+    package func count(_ counter: borrowing Atomic<UInt64>) {
         counter.wrappingAdd(1, ordering: .relaxed)
     }
 }

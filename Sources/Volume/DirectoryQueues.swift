@@ -1,25 +1,26 @@
-import Model
-import Needles
-import Platform
+package import Model
+package import Needles
+package import Platform
 
 /// The threads and memory that requests for one directory use, so that a slow disk delays only its own volumes.
-final class DirectoryQueues: Sendable {
+package final class DirectoryQueues: Sendable {
     /// The maximum number of queued tasks per thread pool; further tasks are rejected.
     static let waitingLimit = 4096
 
-    let path: String
+    package let path: String
     /// Threads for reads and other short work.
-    let disk: WorkerPool
+    package let disk: WorkerPool
     /// Threads for short work on thin replicas, whose reads wait for the shards on other servers.
     let thin = WorkerPool(name: "thin", upTo: 64, waitingLimit: DirectoryQueues.waitingLimit)
     /// Threads for deleting and compacting volumes, which may take minutes.
-    let admin = WorkerPool(name: "admin", upTo: 4, waitingLimit: DirectoryQueues.waitingLimit)
+    package let admin = WorkerPool(
+        name: "admin", upTo: 4, waitingLimit: DirectoryQueues.waitingLimit)
     /// Threads for work that reads a whole volume, which may take hours.
-    let scan = WorkerPool(name: "scan", upTo: 2, waitingLimit: DirectoryQueues.waitingLimit)
+    package let scan = WorkerPool(name: "scan", upTo: 2, waitingLimit: DirectoryQueues.waitingLimit)
     /// Memory for the uploads of clients.
-    let budget: MemoryBudget
+    package let budget: MemoryBudget
     /// Memory for the uploads that other members of a volume replicate to this server.
-    let memberBudget: MemoryBudget
+    package let memberBudget: MemoryBudget
     private let monitor: DiskMonitor?
 
     private init(_ path: String, _ monitor: DiskMonitor?, threads: Int, isOnly: Bool) {
@@ -44,10 +45,10 @@ final class DirectoryQueues: Sendable {
         }
     }
 
-    var pools: [WorkerPool] { [disk, thin, admin, scan] }
+    package var pools: [WorkerPool] { [disk, thin, admin, scan] }
 
     /// A description of the stall while the disk does not respond; otherwise `nil`.
-    var stall: String? { monitor?.stall }
+    package var stall: String? { monitor?.stall }
 
     /// Returns the threads for short work that may read the records of one of the volumes.
     func readers(of volume: Volume) -> WorkerPool { volume.base == nil ? disk : thin }
@@ -65,23 +66,23 @@ final class DirectoryQueues: Sendable {
 }
 
 /// The queues of all directories of a server.
-struct Directories: Sendable {
+package struct Directories: Sendable {
     /// The queues of each directory, in configuration order.
-    let all: [DirectoryQueues]
+    package let all: [DirectoryQueues]
     /// Threads for work that is not tied to one directory; there are enough to continue when some
     /// are stuck on a stalled disk.
-    let shared: WorkerPool
+    package let shared: WorkerPool
     let store: VolumeStore
 
-    subscript(volume: Volume) -> DirectoryQueues { all[volume.directory] }
+    package subscript(volume: Volume) -> DirectoryQueues { all[volume.directory] }
 
     /// Returns the threads for short work that may read a volume's records.
-    func readers(of id: VolumeID) -> WorkerPool {
+    package func readers(of id: VolumeID) -> WorkerPool {
         store.volume(id).map { self[$0].readers(of: $0) } ?? pool(\.disk, of: id)
     }
 
     /// Returns a pool of the volume's directory, or the shared pool if the volume is not local.
-    func pool(_ kind: KeyPath<DirectoryQueues, WorkerPool>, of id: VolumeID) -> WorkerPool {
+    package func pool(_ kind: KeyPath<DirectoryQueues, WorkerPool>, of id: VolumeID) -> WorkerPool {
         store.directory(of: id).map { all[$0][keyPath: kind] } ?? shared
     }
 }
@@ -110,8 +111,8 @@ func unlessStalled<R: Sendable>(
 
 extension Error {
     /// Whether too few shards responded to a read, which says nothing about the file.
-    var lacksShards: Bool { (self as? NeedleError)?.isBaseUnreachable == true }
+    package var lacksShards: Bool { (self as? NeedleError)?.isBaseUnreachable == true }
 
     /// Whether a job of these queues failed for a reason that deserves a 503.
-    var isTemporary: Bool { self is PoolBusy || lacksShards }
+    package var isTemporary: Bool { self is PoolBusy || lacksShards }
 }

@@ -113,7 +113,8 @@ extension VolumeService {
             volumes.update(now: now)
             return volumes
         }
-        let damage = damageProblems(of: volumes.damaged.sorted().compactMap { store.volume($0) })
+        let damage = knownDamage.problems(
+            of: volumes.damaged.sorted().compactMap { store.volume($0) })
         let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         let types = configuration.store.directories.map(\.diskType)
         var slots = zip(types, limits).map {

@@ -1,16 +1,16 @@
-import Model
-import Sockets
+package import Model
+package import Sockets
 import Synchronization
 import ReplicaControl
 
 /// The reason why a lookup did not yield enough replicas of a volume.
-enum LocationError: Error, Sendable, Equatable {
+package enum LocationError: Error, Sendable, Equatable {
     /// Fewer replicas were found than the replication setting requires.
     case tooFew(Int)
     /// The lookup at the master failed.
     case unknown(String)
 
-    func message(for volume: VolumeID, copies: Int) -> String {
+    package func message(for volume: VolumeID, copies: Int) -> String {
         switch self {
         case .tooFew(let found):
             "writable replication locations [\(found)] is less than volume \(volume) replication "
@@ -24,7 +24,7 @@ enum LocationError: Error, Sendable, Equatable {
 ///
 /// An entry is refreshed in the background after ``freshTime`` and expires after ``usableTime``.
 /// Concurrent lookups of one volume share a single call.
-final class LocationCache: Sendable {
+package final class LocationCache: Sendable {
     /// The age at which using an entry triggers a background refresh.
     static let freshTime = Duration.seconds(5)
     /// The age at which an entry expires.
@@ -119,7 +119,7 @@ final class LocationCache: Sendable {
     /// Returns the addresses of the other replicas, asking the master on a cache miss.
     ///
     /// Fails if the volume has fewer than `copies` replicas in total.
-    func find(_ volume: VolumeID, copies: Int) async -> Result<[String], LocationError> {
+    package func find(_ volume: VolumeID, copies: Int) async -> Result<[String], LocationError> {
         if let others = known(volume, copies: copies) { return .success(others) }
         let now = now()
         let shortage = state.withLock { state -> Int? in
@@ -150,7 +150,7 @@ final class LocationCache: Sendable {
     /// Calls `completion` with the result of ``find(_:copies:)``, synchronously on a cache hit.
     ///
     /// Both the call and the completion run on `loop`.
-    func find(
+    package func find(
         _ volume: VolumeID, copies: Int, on loop: Loop,
         _ completion: @escaping (Result<[String], LocationError>) -> Void
     ) {
@@ -179,7 +179,7 @@ final class LocationCache: Sendable {
 
     /// Returns whether the master confirms that the volume does not exist, even on a disconnected
     /// server.
-    func isUnknown(_ volume: VolumeID) async -> Bool {
+    package func isUnknown(_ volume: VolumeID) async -> Bool {
         invalidate(volume)
         guard case .success(let others) = await find(volume, copies: 1) else { return false }
         return others.isEmpty && !isNamed(volume)
@@ -206,7 +206,7 @@ final class LocationCache: Sendable {
     }
 
     /// Makes an entry expire early, after a replica has failed.
-    func invalidate(_ volume: VolumeID) {
+    package func invalidate(_ volume: VolumeID) {
         state.withLock { $0.entries[volume]?.isInvalidated = true }
     }
 
@@ -214,7 +214,7 @@ final class LocationCache: Sendable {
     ///
     /// Set `hasLeft` if the volume moved away: peers may send requests here until their caches
     /// expire.
-    func forget(_ volume: VolumeID, hasLeft: Bool = false) {
+    package func forget(_ volume: VolumeID, hasLeft: Bool = false) {
         let now = now()
         state.withLock { state in
             state.left = state.left.filter { now - $0.value < LocationCache.leftTime }

@@ -1,11 +1,11 @@
 import Access
-import Bytes
-import HTTPServer
+package import Bytes
+package import HTTPServer
 import Sockets
-import ReplicaControl
+package import ReplicaControl
 
 /// A type that sends HTTP responses with a volume server's standard headers.
-protocol Responder {
+package protocol Responder {
     var serverHeader: String { get }
     var configuration: VolumeConfiguration { get }
 }
@@ -14,13 +14,13 @@ extension VolumeService: Responder {}
 
 extension Responder {
     /// Adds the headers that every response carries.
-    func addCommonHeaders(_ headers: inout HeaderWriter, for request: HTTPRequest) {
+    package func addCommonHeaders(_ headers: inout HeaderWriter, for request: HTTPRequest) {
         headers.add("Server", serverHeader)
         if request.hasHeader("origin") { headers.add(lines: CrossOrigin.originLines) }
     }
 
     /// Sends a JSON response, omitting the body for HEAD.
-    func respond(
+    package func respond(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus, json: JSONWriter,
         headers extra: (inout HeaderWriter) -> Void = { _ in }
     ) {
@@ -35,7 +35,7 @@ extension Responder {
     }
 
     /// Sends `{"error":"…"}`.
-    func respond(
+    package func respond(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus, error: String,
         retryAfter seconds: Int? = nil
     ) {
@@ -48,7 +48,7 @@ extension Responder {
     }
 
     /// Sends a response with the given content type, omitting the body for HEAD.
-    func respond(
+    package func respond(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus, type: String,
         body: ByteBuffer, headers extra: (inout HeaderWriter) -> Void = { _ in }
     ) {
@@ -62,7 +62,7 @@ extension Responder {
         }
     }
 
-    func respondEmpty(
+    package func respondEmpty(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus,
         headers extra: (inout HeaderWriter) -> Void = { _ in }
     ) {
@@ -75,7 +75,7 @@ extension Responder {
 
 extension Exchange {
     /// Runs `work` on the event loop, from any thread.
-    func hop(_ work: @escaping @Sendable () -> Void) {
+    package func hop(_ work: @escaping @Sendable () -> Void) {
         if loop.isCurrent { return work() }
         enqueue { _ in work() }
     }
@@ -83,5 +83,5 @@ extension Exchange {
 
 extension HTTPRequest {
     /// Whether the request asks for indented JSON with a non-empty `pretty` parameter.
-    var wantsPretty: Bool { hasQuery && !(query["pretty"] ?? "").isEmpty }
+    package var wantsPretty: Bool { hasQuery && !(query["pretty"] ?? "").isEmpty }
 }

@@ -1,13 +1,13 @@
-import Needles
+package import Needles
 import Platform
 import Synchronization
-import WireMessages
+package import WireMessages
 
 /// The persistent maintenance flag of a volume server.
 ///
 /// As in SeaweedFS, it is stored in `state.pb`, next to the indexes of the first directory.
-final class ServerState: Sendable {
-    typealias Value = VolumeServerPb_VolumeServerState
+package final class ServerState: Sendable {
+    package typealias Value = VolumeServerPb_VolumeServerState
 
     /// The maximum size of the file, in bytes.
     private static let fileBytes = 4096
@@ -40,10 +40,10 @@ final class ServerState: Sendable {
 
     private static func path(in directory: String) -> String { "\(directory)/state.pb" }
 
-    var value: Value { current.withLock { $0 } }
+    package var value: Value { current.withLock { $0 } }
 
     /// Updates the state if `wanted` carries the current version, and blocks until it is durable.
-    func change(to wanted: Value) throws(NeedleError) {
+    package func change(to wanted: Value) throws(NeedleError) {
         let result = changing.withLock { _ in
             Result { () throws(NeedleError) in
                 var next = value

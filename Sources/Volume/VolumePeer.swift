@@ -2,9 +2,9 @@ import Log
 import Model
 import Needles
 import Platform
-import Shards
-import Replication
 import ReplicaControl
+import Replication
+import Shards
 
 /// Executes a master's requests on this server's volumes.
 ///

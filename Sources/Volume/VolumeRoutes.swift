@@ -8,6 +8,7 @@ import ReplicaControl
 /// Routes the requests on a volume server's main port.
 struct VolumeRoutes: RequestHandler {
     let service: VolumeService
+    let admin: any VolumeAdminHandler.Type
 
     func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         // File ids start with a digit, and other routes such as `/status` with a letter. Checking
@@ -23,7 +24,7 @@ struct VolumeRoutes: RequestHandler {
         {
             // Redirect browsers only. Other clients get 400, as from SeaweedFS.
             service.respondEmpty(exchange, to: request, 302) { $0.add("Location", "ui/index.html") }
-        } else if !service.page(request, exchange) {
+        } else if !admin.init(service: service).handle(request, exchange) {
             route(request, exchange, request.withPath { Target(path: $0) })
         }
     }

@@ -1,17 +1,17 @@
-import Access
-import HTTPServer
+package import Access
+package import HTTPServer
 import Log
 import Model
 import Sockets
 
 /// How a volume server applies the access policy to HTTP requests.
 extension VolumeService {
-    var policy: AccessPolicy { configuration.access.policy }
+    package var policy: AccessPolicy { configuration.access.policy }
 
     /// Returns whether a request has a permission, and responds with 401 if not.
     ///
     /// If a token (JWT) is required, it must be for `fileID`, by default the file in the path.
-    func authorize(
+    package func authorize(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
         fileID: String? = nil
     ) -> Bool {
@@ -76,7 +76,7 @@ extension VolumeService {
 
 extension AccessControl {
     /// Whether a response may show the cookies of file ids.
-    func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
+    package func showsCookies(to exchange: Exchange) -> Bool { policy.admits(Caller(exchange)) }
 
     /// Returns an error message, with the cookies of file ids masked for an untrusted caller.
     func visibleText(_ message: String, for exchange: Exchange) -> String {

@@ -1,12 +1,12 @@
-import ReplicaControl
-import Replication
+package import ReplicaControl
+package import Replication
 
 extension VolumeService {
     /// How long a request waits after startup for a master to respond to the first heartbeat.
     static let firstResponseTimeout = Duration.seconds(3)
 
     /// Returns whether the masters keep a catalog, waiting briefly if none has responded yet.
-    func knownMasters() async -> ReplicaHost.Masters {
+    package func knownMasters() async -> ReplicaHost.Masters {
         let deadline = ContinuousClock.now + VolumeService.firstResponseTimeout
         while replicas.masters == .unknown, ContinuousClock.now < deadline {
             guard (try? await Task.sleep(for: .milliseconds(2))) != nil else { break }
@@ -15,7 +15,7 @@ extension VolumeService {
     }
 
     /// Carries out `count` directives concurrently; `receive` gets each result with its index.
-    func perform(
+    package func perform(
         count: Int, _ directive: @escaping @Sendable (Int) throws(StepError) -> Directive,
         receive: @escaping @Sendable (Int, DirectiveResult) -> Void
     ) async {

@@ -1,18 +1,18 @@
 import Access
 import HTTPClient
-import HTTPServer
-public import Log
-import Model
+package import HTTPServer
+package import Log
+package import Model
 public import Needles
-import Pages
+package import Pages
 internal import PeerCalls
 import Platform
 import RPC
 import Shards
-import Replication
-public import Sockets
+package import Replication
+package import Sockets
 import Synchronization
-public import ReplicaControl
+package import ReplicaControl
 
 /// A volume server: serves a ``Needles/VolumeStore`` over HTTP and sends heartbeats to the master.
 ///
@@ -24,37 +24,37 @@ public final class VolumeService: Sendable {
     /// The local volumes.
     public let store: VolumeStore
     /// The worker pools of each data directory.
-    let directories: Directories
+    package let directories: Directories
     let loops: Loops
-    let master: (any MasterPeer)?
-    let locationCache: LocationCache
-    let peers: PeerClient
-    let compatibility: CompatibilityReplicator
-    let writePath: WritePath
-    let writeHandler: WriteHandler
+    package let master: (any MasterPeer)?
+    package let locationCache: LocationCache
+    package let peers: PeerClient
+    package let compatibility: CompatibilityReplicator
+    package let writePath: WritePath
+    package let writeHandler: WriteHandler
     let expiredVolumes: ExpiredVolumes
     let savedRecords = SavedRecords()
-    let clockWatch: ClockWatch
+    package let clockWatch: ClockWatch
     /// Only the heartbeat task takes this lock, so nothing waits while an update reads an index.
     let reportedVolumes: Mutex<ReportedVolumes>
-    let instruments = Instruments()
+    package let instruments = Instruments()
     private let address: OwnAddress
     /// The replication layer, which handles changes, the leader's directives, and reads by other
     /// replicas.
-    let replicas: ReplicaHost
+    package let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
-    let shards: ShardService
-    let unconverted: UnconvertedService
+    package let shards: ShardService
+    package let unconverted: UnconvertedService
     /// The persistent maintenance flag.
-    let serverState: ServerState
-    let logger: Logger
+    package let serverState: ServerState
+    package let logger: Logger
     /// Recent log events, for the status page.
-    let events: EventLog
+    package let events: EventLog
     /// Callers whose token was missing or invalid.
     let invalidTokenCallers = RecentCallers()
-    let counters = Counters()
-    let serverHeader: String
-    let reads: ReadContext
+    package let counters = Counters()
+    package let serverHeader: String
+    package let reads: ReadContext
     let state = Mutex(RunState())
 
     /// The mutable state of the service, protected by the `state` mutex.
@@ -79,8 +79,9 @@ public final class VolumeService: Sendable {
     ///
     /// Returns once requests are served. Throws ``Needles/NeedleError`` if no directory is usable,
     /// or the HTTP server's error if a port is taken.
-    public static func start(
+    package static func start(
         _ configuration: VolumeConfiguration, loops: Loops, master: (any MasterPeer)?,
+        admin: any VolumeAdminHandler.Type,
         logger: Logger
     ) async throws -> VolumeService {
         let events = EventLog()
@@ -119,7 +120,7 @@ public final class VolumeService: Sendable {
             await service.shards.start(configuration.store)
             await service.unconverted.start(configuration.store)
             do {
-                try await service.bind()
+                try await service.bind(VolumeRoutes(service: service, admin: admin))
             } catch {
                 await service.shards.stop()
                 try? await adminPool.run { store.close() }
@@ -212,12 +213,12 @@ public final class VolumeService: Sendable {
             serverHeader: serverHeader)
     }
 
-    private func bind() async throws {
+    private func bind(_ routes: VolumeRoutes) async throws {
         let server = try await HTTPServer.start(
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, addsRequestIDs: true,
             isMeasured: configuration.isMeasured, tls: .volumeHTTP, identity: identity,
-            accessLog: configuration.accessLog, handler: VolumeRoutes(service: self))
+            accessLog: configuration.accessLog, handler: routes)
         state.withLock { $0.server = server }
         address.url = configuration.address(port: server.port)
         guard let publicPort = configuration.publicPort, publicPort != server.port else { return }
@@ -227,7 +228,7 @@ public final class VolumeService: Sendable {
                 limits: configuration.limits, logger: logger, addsRequestIDs: true,
                 isMeasured: configuration.isMeasured, tls: .volumePublic,
                 accessLog: configuration.accessLog,
-                handler: PublicRoutes(routes: VolumeRoutes(service: self)))
+                handler: PublicRoutes(routes: routes))
             state.withLock { $0.publicServer = server }
         } catch {
             await server.shutdown(grace: .zero)
@@ -290,7 +291,7 @@ public final class VolumeService: Sendable {
     public var url: String { address.url }
 
     /// The address and the directory ids by which peers check that they have reached this server.
-    var identity: LocalIdentity {
+    package var identity: LocalIdentity {
         LocalIdentity(address: { [address] in address.url }, ids: { [store] in store.directoryIDs })
     }
 
@@ -315,18 +316,38 @@ public final class VolumeService: Sendable {
     }
 
     /// Stops or resumes writes to a volume that is being moved; see ``WritePause``.
-    func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
+    package func hold(_ id: VolumeID, _ step: HoldStep, term: UInt64) async throws(PeerError) {
         let server = state.withLock { $0.server }
         try await compatibility.pause.hold(id, step, term: term, server: server)
     }
 
-    var isHealthy: Bool {
+    package var isHealthy: Bool {
         state.withLock { !$0.isDraining && !$0.isStopping }
             && directories.all.enumerated().contains { $1.stall == nil && store.isInService($0) }
     }
 
     var isStopping: Bool { state.withLock { $0.isStopping } }
 
+    /// The masters that the last heartbeat response named.
+    package var masterAddresses: [String] { state.withLock { $0.masters } }
+
+    package var heartbeatFailure: (since: ContinuousClock.Instant, why: String)? {
+        state.withLock { $0.heartbeatFailure }
+    }
+
+    /// Enables the collection of request metrics.
+    public func measure() {
+        instruments.isEnabled.store(true, ordering: .relaxed)
+        for server in state.withLock({ [$0.server, $0.publicServer] }) { server?.measure() }
+    }
+
+    /// Returns the request statistics of the main port and the read-only public port.
+    package func traffic() async -> (main: Traffic?, public: Traffic?) {
+        let (main, open) = state.withLock { ($0.server, $0.publicServer) }
+        let mainTraffic = await main?.traffic()
+        let publicTraffic = await open?.traffic()
+        return (mainTraffic, publicTraffic)
+    }
 }
 
 extension VolumeConfiguration {

@@ -87,10 +87,10 @@ import Testing
         let follower = try makeMember(masters, 2)
         await settled { masters.state.catalog.directories.count == 2 }
         cluster.core.disconnected(cluster.servers[0].id)
-        let records = follower.directoryRecords(of: "s0:1")
+        let records = follower.newestCatalog.directoryRecords(of: "s0:1")
         #expect(
             records.map { "\($0.id) \($0.path) \($0.volumes.map(\.id))" } == ["id-s0:1 /data [3]"])
-        #expect(follower.directoryRecords(of: "nobody:1").isEmpty)
+        #expect(follower.newestCatalog.directoryRecords(of: "nobody:1").isEmpty)
     }
 
     @Test func aNewLeaderWaitsOnlyForTheServersThatTheLastOneHad() async throws {

@@ -81,7 +81,7 @@ func withMaster(
     configuration.extendTimeouts()
     change(&configuration)
     let master = try await MasterService.start(
-        configuration, loops: .shared, logger: silent)
+        configuration, admin: MasterAdminRoutes.self, loops: .shared, logger: silent)
     do {
         #expect(await master.hasLeader(within: .seconds(20)))
         try await body(master)

@@ -20,7 +20,7 @@ struct Masters {
             let own = MasterClients(loops: .shared)
             let server = try await HTTPServer.start(
                 host: "127.0.0.1", port: 0, loops: .shared, logger: silent,
-                handler: MasterHandler(core: core, clients: own))
+                handler: MasterHandler(core: core, clients: own, admin: MasterAdminRoutes.self))
             core.bound(port: server.port, grpcPort: 0)
             cores.append(core)
             servers.append(server)

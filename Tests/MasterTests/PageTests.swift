@@ -14,7 +14,7 @@ struct PageTests {
     }
 
     private func titles(_ core: MasterCore) -> [String] {
-        core.healthIssues(core.clusterView()).map(\.title)
+        HealthIssues(core: core).all(ClusterView.of(core)).map(\.title)
     }
 
     private func report(_ server: FakeServer, to core: MasterCore) async throws {
@@ -55,7 +55,7 @@ struct PageTests {
         try await report(two, to: next)
         for core in [core, next] {
             await settled { titles(core) == ["1 volume is unavailable"] }
-            let issue = core.healthIssues(core.clusterView()).first
+            let issue = HealthIssues(core: core).all(ClusterView.of(core)).first
             #expect(issue?.reasons == ["a:1 is disconnected and holds volume 1"])
             #expect(page(core).contains("<h1>Some files cannot be read: 1 problem found</h1>"))
             #expect(page(core).contains("Disconnected servers and disks"))
@@ -72,7 +72,7 @@ struct PageTests {
         report.directoryPaths = ["/old disk"]
         try await core.report(report, from: server)
         #expect(try await core.startDrain("a:1", "/old disk/").state == .done)
-        let remedy = try #require(core.healthIssues(core.clusterView()).first).remedy
+        let remedy = try #require(HealthIssues(core: core).all(ClusterView.of(core)).first).remedy
         #expect(remedy.contains("`weed drain -stop 'a:1:/old disk' -master="))
         report.problems = LegacyError.problems([
             "volumes in /old disk": "volume 1 is unavailable: damaged"

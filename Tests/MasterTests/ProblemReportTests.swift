@@ -44,7 +44,7 @@ import WireMessages
         server.update { $0.takesDirectives = true }
         server.update { $0.statuses[3]?.damagedFiles = 1 }
         try await core.report(server.report, from: server)
-        let issue = try #require(core.healthIssues(core.clusterView()).first)
+        let issue = try #require(HealthIssues(core: core).all(ClusterView.of(core)).first)
         #expect(issue.effect == .unreadable && issue.reasons == ["volume 3: damaged on a:1"])
         #expect(issue.remedy.hasPrefix("Restore the files from a backup: `weed restore"))
     }

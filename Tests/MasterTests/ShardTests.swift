@@ -81,7 +81,7 @@ extension Encoding {
     }
 
     private func issues(_ core: MasterCore) -> String {
-        core.healthIssues(core.clusterView())
+        HealthIssues(core: core).all(ClusterView.of(core))
             .map { "\($0.effect): \($0.title) \($0.reasons) \($0.remedy)\n" }.joined()
     }
 

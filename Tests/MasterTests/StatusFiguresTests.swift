@@ -62,7 +62,7 @@ extension FakeServer {
         for server in servers { try await core.report(server.report, from: server) }
         await settled { core.topology.catalog.directories.count == 2 }
         core.disconnected(servers[0].id)
-        let leader = try #require(core.clusterView().leader)
+        let leader = try #require(ClusterView.of(core).leader)
         let summary = ClusterSummary(leader, defaultReplication: .single)
         #expect(summary.serversUp == 1 && summary.serversDown == 1)
         #expect(core.topology.whyImpossible(ReplicaPlacement(stored: 1)) == nil)

@@ -32,7 +32,9 @@ import Testing
             try await report(0x3fff, to: core)
             await awaitRecord([3], core)
             core.disconnected(holder.id)
-            let issues = core.healthIssues(core.clusterView()).filter { $0.effect == .unreadable }
+            let issues = HealthIssues(core: core).all(ClusterView.of(core)).filter {
+                $0.effect == .unreadable
+            }
             #expect("\(issues.map(\.reasons))".contains("its shards were on s0:1"))
             for (path, text) in [
                 ("/dir/lookup?volumeId=3", "temporarily unavailable"),

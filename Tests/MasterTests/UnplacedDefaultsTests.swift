@@ -9,7 +9,7 @@ import Testing
         let core = try await makeCore { $0.defaultReplication = ReplicaPlacement(stored: 10) }
         func issues(after server: FakeServer) async throws -> [HealthIssue] {
             try await core.report(server.report, from: server)
-            return core.healthIssues(core.clusterView())
+            return HealthIssues(core: core).all(ClusterView.of(core))
         }
         let oneRack = try await issues(after: FakeServer("a:1", rack: "a"))
         #expect(oneRack.map(\.effect) == [.unwritable])
@@ -26,7 +26,7 @@ import Testing
             try await core.awaitCatalog()
             _ = try await http(master.port, "POST", "/col/rule?collection=c&disk=ssd&force=true")
             #expect(
-                core.healthIssues(core.clusterView()).flatMap(\.reasons) == [
+                HealthIssues(core: core).all(ClusterView.of(core)).flatMap(\.reasons) == [
                     "the rule for c: no volume server with a disk of type ssd is connected"
                 ])
         }

@@ -92,7 +92,8 @@ final class CopiesFixture {
         change(&configuration)
         let logger = Logger.silent
         let service = try await VolumeService.start(
-            configuration, loops: .shared, master: master, logger: logger)
+            configuration, loops: .shared, master: master, admin: VolumeAdminRoutes.self,
+            logger: logger)
         return ServiceFixture(service: service, directory: directory)
     }
 

@@ -29,7 +29,8 @@ struct ServiceFixture {
         change(&configuration)
         let logger = Logger.silent
         let service = try await VolumeService.start(
-            configuration, loops: .shared, master: master, logger: logger)
+            configuration, loops: .shared, master: master, admin: VolumeAdminRoutes.self,
+            logger: logger)
         let fixture = ServiceFixture(service: service, directory: directory)
         do {
             try await VolumePeer(service: service).allocateVolume(

@@ -1,6 +1,6 @@
 import Allocation
 import Cluster
-import Model
+package import Model
 
 extension Topology {
     /// Explains why the cluster has too few servers, racks or data centers for a replication.
@@ -30,13 +30,13 @@ extension Topology {
     }
 
     /// The disk type of uploads that name none; `nil` in a cluster without hdd, where all name theirs.
-    var usualDiskType: String? {
+    package var usualDiskType: String? {
         connectedServers.contains { $0.diskTypes.contains("") } ? "" : nil
     }
 
     /// Returns why the connected servers cannot hold a replication on a disk type, or on any if
     /// that is `nil`, however much room they have.
-    func lackOfServers(for replication: ReplicaPlacement, diskType: String?) -> String? {
+    package func lackOfServers(for replication: ReplicaPlacement, diskType: String?) -> String? {
         let servers = connectedServers.filter { diskType.map($0.diskTypes.contains) ?? true }
         guard replication.fit(servers.map(\.location)) < replication.copies else { return nil }
         let disks = diskType.map { " with a disk of type \(DiskTypeName.shown($0))" } ?? ""

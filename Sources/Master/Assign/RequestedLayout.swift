@@ -2,7 +2,7 @@ import Allocation
 import Model
 
 /// The settings that a request names for its volume, and the one place where defaults are applied.
-struct RequestedLayout: Sendable {
+package struct RequestedLayout: Sendable {
     /// The settings that apply without a rule.
     let key: LayoutKey
     /// Which settings the request has left open.
@@ -58,13 +58,5 @@ extension Topology {
     /// Returns the settings that an assign gets now, which differ while its uploads are diverted.
     func uploadLayout(for request: RequestedLayout) -> LayoutKey {
         request.key(under: collections.uploadRule(for: request.key.collection, catalog.rules))
-    }
-}
-
-extension MasterCore {
-    /// Returns the settings that a request gets under its rule.
-    func layout(for request: RequestedLayout) -> LayoutKey {
-        request.key(
-            under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })
     }
 }

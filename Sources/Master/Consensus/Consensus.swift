@@ -1,6 +1,6 @@
-import Allocation
+package import Allocation
 import Metrics
-import Raft
+package import Raft
 
 /// Submits commands to the replicated log.
 protocol Proposer: Sendable {
@@ -54,10 +54,10 @@ extension Consensus {
 }
 
 /// A snapshot of this master's Raft status.
-struct ConsensusStatus: Sendable, Hashable {
+package struct ConsensusStatus: Sendable, Hashable {
     /// This master's node id.
-    var node: NodeID = 0
-    var term: Term = 0
+    package internal(set) var node: NodeID = 0
+    package internal(set) var term: Term = 0
     /// Whether the term began with a leadership transfer, so that a new leader is imminent.
     var isHandover = false
     /// Whether this master believes that it is the leader.
@@ -66,38 +66,38 @@ struct ConsensusStatus: Sendable, Hashable {
     /// leadership.
     var isServing = false
     /// The leader with its advertised address, if known.
-    var leader: Member?
+    package internal(set) var leader: Member?
     /// The address at which this master reaches the leader; `nil` if it is the advertised one.
     var leaderRoute: String?
     /// The expected leader during a transfer, until one is elected.
     var successor: Member?
     /// The cluster's identity; empty before there is one.
-    var topologyID = ""
+    package internal(set) var topologyID = ""
     /// The recovery number, which increases when an operator recovers the cluster from lost
     /// masters.
-    var recoveryNumber: UInt64 = 0
-    var membership = Membership()
+    package internal(set) var recoveryNumber: UInt64 = 0
+    package internal(set) var membership = Membership()
     /// The index of the last entry known to be committed.
-    var commit: LogIndex = 0
-    var lastIndex: LogIndex = 0
+    package internal(set) var commit: LogIndex = 0
+    package internal(set) var lastIndex: LogIndex = 0
     /// The replication progress of the other masters; set only on the leader.
-    var progress: [RaftStatus.Progress] = []
+    package internal(set) var progress: [RaftStatus.Progress] = []
     /// Measured delays and the timeouts in effect.
-    var timing = RaftTiming()
+    package internal(set) var timing = RaftTiming()
     /// Whether this master lacks committed entries, or takes seconds to persist them.
-    var isCatchingUp = false
+    package internal(set) var isCatchingUp = false
     /// The reasons why no cluster has formed yet.
-    var waiting: [String] = []
+    package internal(set) var waiting: [String] = []
     /// The reason why this master has stopped serving, if it has.
-    var stopped: String?
+    package internal(set) var stopped: String?
     /// This master's advertised `host:port`; empty until its port is bound.
     var advertise = ""
     /// Whether this master is the leader and has no ``catalogBlockers``.
     var supportsCatalog = false
     /// The masters that prevent enabling the catalog, with reasons; set only on the leader.
-    var catalogBlockers: [String] = []
+    package internal(set) var catalogBlockers: [String] = []
     /// Why the catalog cannot store its first change of a format now; set only on the leader.
-    var formatBlockers: [StateFormat: String] = [:]
+    package internal(set) var formatBlockers: [StateFormat: String] = [:]
 
     /// A nonzero hash of the cluster id and ``recoveryNumber``, by which the catalog detects a
     /// recovery.
@@ -113,7 +113,7 @@ struct ConsensusStatus: Sendable, Hashable {
     }
 
     /// A message that explains why this master knows of no leader.
-    var whyNoLeader: String {
+    package var whyNoLeader: String {
         if let stopped { return stopped }
         if !waiting.isEmpty { return waiting.joined(separator: "; ") }
         return topologyID.isEmpty
@@ -122,7 +122,7 @@ struct ConsensusStatus: Sendable, Hashable {
 }
 
 /// The reason why a proposal failed.
-enum ProposalError: Error, Sendable, Hashable, CustomStringConvertible {
+package enum ProposalError: Error, Sendable, Hashable, CustomStringConvertible {
     /// Too many proposals are pending.
     case overloaded
     /// This master is not the leader; `cause` names the leader or explains why there is none.
@@ -134,7 +134,7 @@ enum ProposalError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The log cannot be written; proposals fail until the master restarts.
     case storage(String)
 
-    var description: String {
+    package var description: String {
         switch self {
         case .overloaded: "too many pending Raft proposals: try again"
         case .notLeader(let cause): "raft.Server: Not current leader: \(cause)"

@@ -1,19 +1,19 @@
 import Log
 import Metrics
-import Model
+package import Model
 import Raft
 import Sockets
 import Synchronization
 
 /// A snapshot of what this master knows about all masters.
-struct MastersView: Sendable {
-    var raftStatus = ConsensusStatus()
+package struct MastersView: Sendable {
+    package internal(set) var raftStatus = ConsensusStatus()
     /// The address at which this master reaches the leader; `nil` if no leader is known.
-    var leader: PeerAddress?
+    package internal(set) var leader: PeerAddress?
     /// The leader's advertised address, which clients and volume servers are given.
-    var shownLeader: PeerAddress?
+    package internal(set) var shownLeader: PeerAddress?
     /// Whether ``leader`` is this master.
-    var isOwn = false
+    package internal(set) var isOwn = false
     /// The hosts of the other Raft members and of the masters in `-peers`.
     var hosts: Set<String> = []
     /// When the last leadership transfer began.
@@ -21,13 +21,13 @@ struct MastersView: Sendable {
     /// When this master started; `nil` once it has seen a leader.
     var startedAt: ContinuousClock.Instant?
     /// When the current period without a known leader began.
-    var leaderlessSince: ContinuousClock.Instant?
+    package internal(set) var leaderlessSince: ContinuousClock.Instant?
 }
 
 /// Tracks the masters of the cluster (the Raft members), their leader, and this master's address.
 ///
 /// The group has its own locks, so requests can find the leader without locking ``SharedState``.
-final class MasterGroup: Sendable {
+package final class MasterGroup: Sendable {
     /// How long a request waits for a leader before it fails.
     static let leaderTimeout = Duration.milliseconds(85)
     /// How long requests wait after a leadership transfer began, or after this master started.
@@ -221,7 +221,7 @@ final class MasterGroup: Sendable {
     var masterAddresses: [PeerAddress] { masterAddresses(of: state.withLock { $0.raftStatus }) }
 
     /// Returns ``masterAddresses`` for a given Raft status.
-    func masterAddresses(of raftStatus: ConsensusStatus) -> [PeerAddress] {
+    package func masterAddresses(of raftStatus: ConsensusStatus) -> [PeerAddress] {
         let own = ownAddress
         let members = raftStatus.membership.members.compactMap { member in
             member.id == raftStatus.node ? own : configuration.master(member.address)

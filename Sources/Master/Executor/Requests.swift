@@ -1,8 +1,8 @@
 import Allocation
 import Cluster
 import Log
-import Model
-import ReplicaControl
+package import Model
+package import ReplicaControl
 import Synchronization
 
 /// Runs API requests for vacuums, collection deletions and replica changes as jobs.
@@ -23,7 +23,7 @@ extension MasterCore {
     /// collection.
     ///
     /// Returns an error message if any volumes were skipped.
-    func vacuum(threshold: Double, volume: VolumeID? = nil, collection: String? = nil) async
+    package func vacuum(threshold: Double, volume: VolumeID? = nil, collection: String? = nil) async
         -> String?
     {
         guard let executor = try? await requireExecutor() else {
@@ -52,7 +52,7 @@ extension MasterCore {
     /// Deletes every volume of a collection, and returns whether the collection existed.
     ///
     /// Replicas on disconnected servers are deleted when those servers reconnect.
-    func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
+    package func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
         await growth.awaitGrowths(of: name)
         let executor = try await requireExecutor()
         // Volumes created after this point belong to a new collection of the same name.

@@ -1,12 +1,12 @@
-import Cluster
-import ClusterClient
-import Model
-import ReplicaControl
+package import Cluster
+package import ClusterClient
+package import Model
+package import ReplicaControl
 
 /// The calls that the leader makes to one volume server.
 ///
 /// `RemoteVolumeServer` makes them over gRPC; tests substitute a server in memory.
-protocol VolumeServerPeer: Sendable {
+package protocol VolumeServerPeer: Sendable {
     /// Performs one operation for the leader of the Raft term `term`.
     ///
     /// During a copy or a compaction, `progress` receives the number of bytes that are done.

@@ -5,18 +5,32 @@ import Platform
 import ReplicaControl
 
 /// A request to create new volumes for a ``Layout`` (a group of volumes with equal settings).
-struct GrowthPlan: Sendable {
+package struct GrowthPlan: Sendable {
     var layout: LayoutKey
-    var constraint = PlacementConstraint()
+    package var constraint: PlacementConstraint
     var volumes: Int
-    var preallocate: UInt64 = 0
+    var preallocate: UInt64
     /// The free bytes that a server needs for each volume; nonzero when a volume is restored from a
     /// backup.
-    var bytes: UInt64 = 0
+    package var bytes: UInt64
     /// The servers, as `host:port`, that must not get a replica.
-    var excluded: Set<String> = []
+    package var excluded: Set<String>
     /// Whether to leave out the servers whose disks are nearly full.
-    var sparesFullDisks = false
+    var sparesFullDisks: Bool
+
+    package init(
+        layout: LayoutKey, constraint: PlacementConstraint = PlacementConstraint(), volumes: Int,
+        preallocate: UInt64 = 0, bytes: UInt64 = 0, excluded: Set<String> = [],
+        sparesFullDisks: Bool = false
+    ) {
+        self.layout = layout
+        self.constraint = constraint
+        self.volumes = volumes
+        self.preallocate = preallocate
+        self.bytes = bytes
+        self.excluded = excluded
+        self.sparesFullDisks = sparesFullDisks
+    }
 }
 
 /// The servers chosen for the replicas of one new volume.

@@ -8,17 +8,17 @@ import ReplicaControl
 import Synchronization
 
 /// The result of executing a ``GrowthPlan``.
-struct GrowthReport: Sendable {
+package struct GrowthReport: Sendable {
     /// The number of volumes created.
     var volumes = 0
     /// The total number of their replicas.
-    var copies = 0
+    package internal(set) var copies = 0
     /// Why fewer volumes were created than planned.
-    var failure: String?
+    package internal(set) var failure: String?
 }
 
 /// Creates volumes: chooses servers, allocates ids through Raft, and runs a job for each volume.
-struct VolumeCreator: Sendable {
+package struct VolumeCreator: Sendable {
     /// The maximum number of volumes of one plan that are created concurrently.
     private static let parallelism = 4
     /// How long placement avoids a server that failed to create a volume.
@@ -36,7 +36,7 @@ struct VolumeCreator: Sendable {
     ///
     /// Failed volumes are retried on newly chosen servers. The configuration's `allocationTimeouts`
     /// lists the timeout of each attempt, and so also limits the number of attempts.
-    func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
+    package func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
         for (round, limit) in configuration.allocationTimeouts.enumerated() {
             let missing = plan.volumes - report.volumes

@@ -1,20 +1,56 @@
 import Bytes
 import Glibc
-import HTTPServer
+package import HTTPClient
+package import HTTPServer
 import Log
 import Model
 import Pages
-internal import PeerCalls
+import PeerCalls
+import ReplicaControl
 import Sockets
 import Synchronization
-import ReplicaControl
 
 /// Serves the HTTP routes for health checks, status and the administration of volumes.
-extension MasterHandler {
+/// The master's administrative HTTP routes.
+package final class MasterAdminRoutes: MasterAdminHandler {
+    private let core: MasterCore
+    private let pages: PageRoutes
+
+    package init(core: MasterCore, client: HTTPClient) {
+        self.core = core
+        pages = PageRoutes(core: core, survey: PeerSurvey(client: client))
+    }
+
+    package func show(
+        _ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool
+    ) {
+        if route == .clusterReport {
+            return pages.report(request, exchange, showsCookies: showsCookies)
+        }
+        pages.page(route, request, exchange, showsCookies: showsCookies)
+    }
+
+    package func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange) {
+        pages.refuseFilePage(request, exchange)
+    }
+
+    /// Builds a response off the event loop and sends it; for routes that scan all volumes.
+    private func sendListing(
+        _ request: HTTPRequest, _ exchange: Exchange, _ reply: @escaping @Sendable () -> Reply
+    ) {
+        Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
+    }
+
     // MARK: Health and status of this master
 
-    /// Returns the response for a route that this master serves from its local state.
-    func simpleReply(_ route: Route, _ request: HTTPRequest) -> Reply {
+    package func serveLocal(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
+        guard route == .directories else {
+            return simpleReply(route, request).send(request, exchange)
+        }
+        sendListing(request, exchange) { self.simpleReply(route, request) }
+    }
+
+    private func simpleReply(_ route: Route, _ request: HTTPRequest) -> Reply {
         let isReading = request.method == .get || request.method == .head
         switch route {
         case .health: return .empty(200)
@@ -25,10 +61,11 @@ extension MasterHandler {
             return .empty(isWell ? 200 : 503)
         case .clusterStatus:
             let pretty = !(request.query["pretty"] ?? "").isEmpty
-            return isReading ? clusterStatus(pretty: pretty) : .methodNotAllowed("GET, HEAD")
+            return isReading
+                ? ClusterStatus(core: core).reply(pretty: pretty) : .methodNotAllowed("GET, HEAD")
         case .directories:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
-            let records = core.directoryRecords(of: request.query["node"] ?? "")
+            let records = core.newestCatalog.directoryRecords(of: request.query["node"] ?? "")
             return Reply(
                 status: 200, contentType: Reply.plain,
                 body: ByteBuffer(bytes: DirectoryRecord.text(records)))
@@ -43,7 +80,7 @@ extension MasterHandler {
     }
 
     private func counters(pretty: Bool) -> Reply {
-        let (assigned, lookedUp) = core.shared.withLock { ($0.assigned, $0.lookedUp) }
+        let (assigned, lookedUp) = core.requestCounts
         return .json(pretty: pretty) {
             $0.object {
                 $0.object("Counters") {
@@ -78,7 +115,7 @@ extension MasterHandler {
 
     // MARK: Administration on the leader
 
-    func administer(
+    package func administer(
         _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
         switch route {
@@ -92,17 +129,14 @@ extension MasterHandler {
                 }
                 refusal.sendLater(request, exchange)
             }
-        case .volumeLookup: volumeLookup(parameters).send(request, exchange)
-        case .collectionInfo: sendListing(request, exchange) { collectionInfo(parameters, request) }
+        case .collectionInfo:
+            sendListing(request, exchange) { self.collectionInfo(parameters, request) }
+        case .volumeGrow: Task { await growVolumes(parameters).sendLater(request, exchange) }
+        case .collectionDelete:
+            Task { await deleteCollection(parameters).sendLater(request, exchange) }
         default:
-            Task {
-                let reply =
-                    switch route {
-                    case .volumeGrow: await growVolumes(parameters)
-                    case .collectionDelete: await deleteCollection(parameters)
-                    case .delete: await deleteFiles(parameters)
-                    default: Reply.notFound
-                    }
+            Task(executorPreference: ListingExecutor.shared) { [core] in
+                let reply = await JobRoutes(core: core).operate(route, parameters, request.method)
                 reply.sendLater(request, exchange)
             }
         }
@@ -113,7 +147,8 @@ extension MasterHandler {
         kind: Listing.Kind = .http
     ) {
         let pretty = parameters.isPretty
-        ListingResponse.start(request, exchange, on: core, pretty: pretty, kind: kind) { stream in
+        ListingResponse.start(request, exchange, on: core, pretty: pretty, kind: kind) {
+            [core] stream in
             let topology = try stream.listing.snapshot().topology
             try await stream.object {
                 try await DirectoryStatus(topology: topology, stream: stream).write()
@@ -126,7 +161,8 @@ extension MasterHandler {
     private func sendVolumeStatus(
         _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange
     ) {
-        ListingResponse.start(request, exchange, on: core, pretty: parameters.isPretty) { stream in
+        ListingResponse.start(request, exchange, on: core, pretty: parameters.isPretty) {
+            [core] stream in
             try await stream.object {
                 stream.json.field("Version", core.configuration.version)
                 try await VolumeStatus(stream).write()
@@ -187,9 +223,7 @@ extension MasterHandler {
         }
         let (wanted, overflow) = Int(count).multipliedReportingOverflow(
             by: layout.replication.copies)
-        let shortage = core.shared.withLock {
-            $0.shortage(for: overflow ? .max : wanted, layout.diskType)
-        }
+        let shortage = core.shortage(for: overflow ? .max : wanted, layout.diskType)
         if let shortage { return .error(406, shortage, pretty: pretty) }
         let report = await core.volumeCreator.grow(
             GrowthPlan(

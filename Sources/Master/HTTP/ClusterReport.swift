@@ -5,13 +5,16 @@ import Pages
 import ReplicaControl
 import Synchronization
 
-extension MasterHandler {
+/// The document that `weed cluster status` reads.
+struct ClusterReport {
+    let core: MasterCore
+
     /// Serves `/cluster/report`: the status page's health issues and remedies, as JSON.
     ///
     /// A master that knows no leader reports that as its issue. `isLeader` describes the master
     /// that the client has asked, because scripts find the leader by it.
-    func clusterReport(_ peers: PeerVersions, isForwarded: Bool, pretty: Bool) -> Reply {
-        let cluster = core.clusterView()
+    func reply(_ peers: PeerVersions, isForwarded: Bool, pretty: Bool) -> Reply {
+        let cluster = ClusterView.of(core)
         let view = cluster.masters
         if let leader = view.shownLeader, cluster.leader == nil {
             // This master knows nothing about volumes, so its report would look healthy.
@@ -23,7 +26,7 @@ extension MasterHandler {
             return reply
         }
         let masters = MasterRow.rows(core, view, peers)
-        let healthIssues = core.healthIssues(cluster)
+        let healthIssues = HealthIssues(core: core).all(cluster)
         return .json(pretty: pretty) {
             $0.object {
                 $0.field("isLeader", view.isOwn && !isForwarded)

@@ -3,12 +3,15 @@ import Cluster
 import HTTPServer
 import Model
 import Raft
-import Synchronization
 import ReplicaControl
+import Synchronization
 
-extension MasterHandler {
+/// The document by which clients find the leader.
+struct ClusterStatus {
+    let core: MasterCore
+
     /// Serves `/cluster/status`: SeaweedFS's fields, followed by this master's Raft status.
-    func clusterStatus(pretty: Bool) -> Reply {
+    func reply(pretty: Bool) -> Reply {
         let view = core.currentMasters
         let raftStatus = view.raftStatus
         let own = core.ownAddress
@@ -31,7 +34,7 @@ extension MasterHandler {
                 $0.field("Committed", raftStatus.commit)
                 if !raftStatus.membership.members.isEmpty {
                     $0.array("Members") { json in
-                        for row in core.memberRows(view) { row.write(to: &json) }
+                        for row in MemberRow.rows(core, view) { row.write(to: &json) }
                     }
                 }
                 if !raftStatus.waiting.isEmpty {
@@ -85,7 +88,7 @@ struct MasterRow {
 
     static func rows(_ core: MasterCore, _ view: MastersView, _ peers: PeerVersions) -> [MasterRow]
     {
-        core.memberRows(view).map { member in
+        MemberRow.rows(core, view).map { member in
             let version = member.isOwn ? core.configuration.version : peers.masters[member.address]
             let state = Self.state(of: member, view, hasResponded: version != nil)
             return MasterRow(member: member, state: state, version: state.isUp ? version ?? "" : "")
@@ -122,32 +125,15 @@ extension MastersView {
     }
 }
 
-extension MasterCore {
-    /// The cached view of all masters, with the current Raft log indexes and timings.
-    ///
-    /// Those values change without a notification, so they are read again here. If the term or
-    /// leader has also changed, the cached view is returned as it is, to stay consistent.
-    var currentMasters: MastersView {
-        var view = masters.view
-        let raftStatus = consensus.raftStatus
-        if raftStatus.hasSameRoles(as: view.raftStatus) { view.raftStatus = raftStatus }
-        return view
-    }
-
-    /// The largest volume id in use, as far as this master knows.
-    var largestVolumeID: VolumeID {
-        shared.withLock { $0.leader == nil ? nil : $0.topology.acceptedVolumeID }
-            ?? consensus.state.maxVolumeID
-    }
-
+extension MemberRow {
     /// Returns the Raft members, sorted by address.
-    func memberRows(_ view: MastersView) -> [MemberRow] {
+    static func rows(_ core: MasterCore, _ view: MastersView) -> [MemberRow] {
         let raftStatus = view.raftStatus
         let rows = raftStatus.membership.members.map { member in
             let progress = raftStatus.progress.first { $0.id == member.id }
             let isOwn = member.id == raftStatus.node
             return MemberRow(
-                id: Hexadecimal.text(member.id), address: isOwn ? advertised : member.address,
+                id: Hexadecimal.text(member.id), address: isOwn ? core.advertised : member.address,
                 role: member.role == .voter ? "voter" : "learner",
                 isLeader: raftStatus.leader?.id == member.id && view.leader != nil, isOwn: isOwn,
                 behind: view.isOwn && !isOwn

@@ -5,46 +5,10 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// The HTTP error with which an operator's request is rejected.
-struct Refusal: Error {
-    let status: Int
-    let text: String
-    /// The machine-readable cause.
-    var cause: CauseName?
+/// The routes by which an operator starts and follows maintenance.
+struct JobRoutes {
+    let core: MasterCore
 
-    init(_ status: Int, _ text: String, cause: CauseName? = nil) {
-        (self.status, self.text, self.cause) = (status, text, cause)
-    }
-
-    /// Converts a scheduler error.
-    ///
-    /// The status is never 404, which clients take to mean that the master lacks these routes.
-    init(_ obstacle: Obstacle) {
-        switch obstacle.kind {
-        case .invalid: (status, cause) = (400, .invalid)
-        case .refused: (status, cause) = (406, .refused)
-        case .notFound: (status, cause) = (406, .notFound)
-        case .busy: (status, cause) = (503, .busy)
-        case .overloaded: (status, cause) = (503, .overloaded)
-        }
-        text = obstacle.description
-    }
-
-    static let lostLeadership = Refusal(503, "this master lost leadership: try again")
-
-    func reply(pretty: Bool) -> Reply {
-        var reply = Reply.json(status, pretty: pretty) {
-            $0.object {
-                $0.field("error", text)
-                if let cause { $0.field("cause", cause.rawValue) }
-            }
-        }
-        if status == 503 { reply.retryAfter = 1 }
-        return reply
-    }
-}
-
-extension MasterHandler {
     /// Serves the routes that submit, stop and list jobs, and those of rules.
     func operate(_ route: Route, _ parameters: Parameters, _ method: HTTPMethod) async -> Reply {
         let isReading = method == .get || method == .head
@@ -69,42 +33,125 @@ extension MasterHandler {
         _ route: Route, _ parameters: Parameters, isWriting: Bool
     ) async throws(Refusal) -> Reply {
         let (pretty, path) = (parameters.isPretty, parameters["directory"])
+        let (moves, restores) = (MoveRoutes(core: core), RestoreRoutes(core: core))
         switch route {
         case .job where try parameters.flag("dryRun"):
             // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
             guard ["encode", "decode", "discardShards"].contains(parameters["kind"]) else {
                 throw Refusal(400, "dryRun needs the kind encode, decode or discardShards")
             }
-            return try core.plan(parameters)
-        case .plan: return try core.plan(parameters)
-        case .job: return .object("job", try core.submitJob(parameters), 202, pretty: pretty)
-        case .jobStop: return .object("job", try core.stopJob(parameters), pretty: pretty)
-        case .jobs: return .list("jobs", try core.jobs(parameters), pretty: pretty)
-        case .ids: return try await core.ids(parameters, isWriting: isWriting)
+            return try plan(parameters)
+        case .plan: return try plan(parameters)
+        case .job: return .object("job", try submitJob(parameters), 202, pretty: pretty)
+        case .jobStop: return .object("job", try stopJob(parameters), pretty: pretty)
+        case .jobs: return .list("jobs", try jobs(parameters), pretty: pretty)
+        case .ids: return try await restores.ids(parameters, isWriting: isWriting)
         case .rules:
             return .list("rules", try RuleRoutes(core: core).list(parameters), pretty: pretty)
         case .rule:
             return .object(
                 "rule", try await RuleRoutes(core: core).change(parameters), pretty: pretty)
-        case .placement: return try core.placement(parameters)
-        case .move: return .object("move", try core.move(parameters), 202, pretty: pretty)
-        case .moveStop: return .object("move", try core.stopMove(parameters), pretty: pretty)
-        case .moves: return .list("moves", try core.moves(parameters), pretty: pretty)
+        case .placement: return try restores.placement(parameters)
+        case .move: return .object("move", try moves.move(parameters), 202, pretty: pretty)
+        case .moveStop: return .object("move", try moves.stopMove(parameters), pretty: pretty)
+        case .moves: return .list("moves", try moves.moves(parameters), pretty: pretty)
         case .drain:
             let report = try await core.startDrain(try parameters.node(), path)
             return .object("drain", report, 202, pretty: pretty)
         case .drainStop:
             let report = try await core.stopDrain(try parameters.node(), path)
             return .object("drain", report, pretty: pretty)
-        case .drains: return .list("drains", try core.drains(parameters), pretty: pretty)
+        case .drains: return .list("drains", try moves.drains(parameters), pretty: pretty)
         case .volumeAccept:
-            try await core.accept(parameters)
-            return volumeLookup(parameters)
+            try await accept(parameters)
+            return VolumeLookup(core).reply(parameters)
         case .forgetServer:
             let node = try parameters.node()
-            try await core.forgetServer(node)
+            try await forgetServer(node)
             return .json(pretty: pretty) { $0.object { $0.field("node", node) } }
-        default: return try core.balance(isAsked: isWriting, pretty: pretty)
+        default: return try moves.balance(isAsked: isWriting, pretty: pretty)
+        }
+    }
+
+    private func withExecutor<R>(_ body: (Executor) throws(Obstacle) -> R) throws(Refusal) -> R {
+        guard let executor = core.executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            return try body(executor)
+        } catch {
+            throw Refusal(error)
+        }
+    }
+
+    func submit(_ request: JobRequest, for id: VolumeID) throws(Refusal) -> Job {
+        try withExecutor { executor throws(Obstacle) in try executor.submit(request, for: id) }
+    }
+
+    private func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
+        let id = try parameters.volumeID()
+        return try submit(try core.requireWarmLeader().request(parameters), for: id)
+    }
+
+    /// Answers a dry run with the job that would start now, or with its refusal.
+    private func plan(_ parameters: Parameters) throws(Refusal) -> Reply {
+        let (view, pretty) = (try core.requireWarmLeader(), parameters.isPretty)
+        guard parameters["kind"] != "forgetServer" else {
+            let node = try parameters.node()
+            _ = try withExecutor { executor throws(Obstacle) in
+                try executor.forgettableDirectories(of: node)
+            }
+            return .json(pretty: pretty) { $0.object { _ in } }
+        }
+        let (id, query) = (try parameters.volumeID(), try view.query(parameters))
+        let job = try withExecutor { executor throws(Obstacle) in
+            try executor.preview(query, for: id)
+        }
+        return .object("plan", JobPlan(job: job), pretty: pretty)
+    }
+
+    func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {
+        guard let id = Int(parameters["id"]) else {
+            throw Refusal(400, "id is required: a job id from /vol/jobs")
+        }
+        guard let executor = core.executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            return try executor.stop(id)
+        } catch {
+            throw Refusal(406, error.description)
+        }
+    }
+
+    func jobs(_ parameters: Parameters) throws(Refusal) -> [Job] {
+        let id = try parameters.number("id", as: Int.self)
+        let volume = try parameters.number("volumeId", as: VolumeID.self)
+        let isActive = try parameters.flag("active")
+        guard let scheduler = core.scheduler else {
+            throw .lostLeadership
+        }
+        return scheduler.jobs(id: id, volume: volume, includingEnded: !isActive)
+    }
+
+    /// Runs an `accept` job, which resumes a volume with its remaining replicas, and waits for it.
+    private func accept(_ parameters: Parameters) async throws(Refusal) {
+        let id = try parameters.volumeID()
+        let request = JobRequest.accept(try core.requireWarmLeader().server(parameters, "node"))
+        guard let executor = core.executor else { throw .lostLeadership }
+        let job: Job
+        do throws(Obstacle) {
+            job = try await executor.perform(request, for: id, queueTimeout: .seconds(20))
+        } catch {
+            throw Refusal(error)
+        }
+        guard job.state == .done else { throw Refusal(406, "volume \(id): \(job.error)") }
+    }
+
+    private func forgetServer(_ node: String) async throws(Refusal) {
+        _ = try core.requireWarmLeader()
+        guard let executor = core.executor else { throw .lostLeadership }
+        do throws(Obstacle) {
+            try await executor.forgetServer(node)
+            core.logger.info("volume server was forgotten", metadata: ["url": "\(node)"])
+        } catch {
+            throw Refusal(error)
         }
     }
 }
@@ -175,16 +222,6 @@ extension Parameters {
 }
 
 extension LeaderView {
-    /// Returns the connected volume server with this name.
-    func server(named name: String) throws(Refusal) -> ConnectedServer {
-        guard let server = topology.server(named: name).flatMap({ topology.server($0.key) }) else {
-            throw Refusal(
-                400,
-                "volume server \"\(name)\" is not connected: use the address shown in /dir/status")
-        }
-        return server
-    }
-
     /// Returns the connected volume server given in the request parameter `name`.
     ///
     /// Returns `nil` if the parameter is absent, and throws if the server is not connected.
@@ -236,104 +273,6 @@ extension LeaderView {
                 "kind is required: repair, replication, migrate, remove, discard, delete, merge, accept, "
                     + "forget, encode, decode, verifyShards or discardShards"
             )
-        }
-    }
-}
-
-extension MasterCore {
-    func requireLeader() throws(Refusal) -> LeaderView {
-        guard let view = leaderView else { throw .lostLeadership }
-        return view
-    }
-
-    /// Returns the leader's state, or throws while a new leader waits for servers to reconnect.
-    ///
-    /// Until every server has sent a heartbeat, a healthy volume can appear to be lost.
-    func requireWarmLeader() throws(Refusal) -> LeaderView {
-        let view = try requireLeader()
-        guard let seconds = view.secondsLeft else { return view }
-        throw Refusal(503, "\(AssignRefusal.warmingUp(seconds: seconds))")
-    }
-
-    private func withExecutor<R>(_ body: (Executor) throws(Obstacle) -> R) throws(Refusal) -> R {
-        guard let executor else { throw .lostLeadership }
-        do throws(Obstacle) {
-            return try body(executor)
-        } catch {
-            throw Refusal(error)
-        }
-    }
-
-    func submit(_ request: JobRequest, for id: VolumeID) throws(Refusal) -> Job {
-        try withExecutor { executor throws(Obstacle) in try executor.submit(request, for: id) }
-    }
-
-    fileprivate func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
-        let id = try parameters.volumeID()
-        return try submit(try requireWarmLeader().request(parameters), for: id)
-    }
-
-    /// Answers a dry run with the job that would start now, or with its refusal.
-    fileprivate func plan(_ parameters: Parameters) throws(Refusal) -> Reply {
-        let (view, pretty) = (try requireWarmLeader(), parameters.isPretty)
-        guard parameters["kind"] != "forgetServer" else {
-            let node = try parameters.node()
-            _ = try withExecutor { executor throws(Obstacle) in
-                try executor.forgettableDirectories(of: node)
-            }
-            return .json(pretty: pretty) { $0.object { _ in } }
-        }
-        let (id, query) = (try parameters.volumeID(), try view.query(parameters))
-        let job = try withExecutor { executor throws(Obstacle) in
-            try executor.preview(query, for: id)
-        }
-        return .object("plan", JobPlan(job: job), pretty: pretty)
-    }
-
-    func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {
-        guard let id = Int(parameters["id"]) else {
-            throw Refusal(400, "id is required: a job id from /vol/jobs")
-        }
-        guard let executor else { throw .lostLeadership }
-        do throws(Obstacle) {
-            return try executor.stop(id)
-        } catch {
-            throw Refusal(406, error.description)
-        }
-    }
-
-    func jobs(_ parameters: Parameters) throws(Refusal) -> [Job] {
-        let id = try parameters.number("id", as: Int.self)
-        let volume = try parameters.number("volumeId", as: VolumeID.self)
-        let isActive = try parameters.flag("active")
-        guard let scheduler = shared.withLock({ $0.leader?.scheduler }) else {
-            throw .lostLeadership
-        }
-        return scheduler.jobs(id: id, volume: volume, includingEnded: !isActive)
-    }
-
-    /// Runs an `accept` job, which resumes a volume with its remaining replicas, and waits for it.
-    fileprivate func accept(_ parameters: Parameters) async throws(Refusal) {
-        let id = try parameters.volumeID()
-        let request = JobRequest.accept(try requireWarmLeader().server(parameters, "node"))
-        guard let executor else { throw .lostLeadership }
-        let job: Job
-        do throws(Obstacle) {
-            job = try await executor.perform(request, for: id, queueTimeout: .seconds(20))
-        } catch {
-            throw Refusal(error)
-        }
-        guard job.state == .done else { throw Refusal(406, "volume \(id): \(job.error)") }
-    }
-
-    fileprivate func forgetServer(_ node: String) async throws(Refusal) {
-        _ = try requireWarmLeader()
-        guard let executor else { throw .lostLeadership }
-        do throws(Obstacle) {
-            try await executor.forgetServer(node)
-            logger.info("volume server was forgotten", metadata: ["url": "\(node)"])
-        } catch {
-            throw Refusal(error)
         }
     }
 }

@@ -70,7 +70,7 @@ extension MasterCore {
 
 extension MasterHandler {
     /// The `Retry-After` value for an unavailable volume, in seconds.
-    private static let unavailableRetry = 5
+    static let unavailableRetry = 5
 
     func lookup(_ request: HTTPRequest, _ exchange: Exchange) {
         if request.method == .get, !request.hasBody,
@@ -113,8 +113,9 @@ extension MasterHandler {
 
     private func lookupReply(_ parameters: Parameters) -> Reply {
         let asked = parameters["fileId"].isEmpty ? parameters["volumeId"] : parameters["fileId"]
-        let text = MasterHandler.volumePart(asked)
-        let (status, retryAfter, write) = lookupResponse(text, collection: parameters["collection"])
+        let text = VolumeLookup.volumePart(asked)
+        let (status, retryAfter, write) = VolumeLookup(core).response(
+            text, collection: parameters["collection"])
         var reply = Reply.json(status, pretty: parameters.isPretty, write)
         reply.retryAfter = retryAfter
         if status == 200 {
@@ -123,63 +124,6 @@ extension MasterHandler {
             reply.token = keys.sign(parameters["fileId"])
         }
         return reply
-    }
-
-    /// Serves `/vol/lookup`, which looks up several volumes and keys the results by volume id.
-    func volumeLookup(_ parameters: Parameters) -> Reply {
-        let asked = Set(parameters.all("volumeId").map(MasterHandler.volumePart)).sorted()
-        return .json(pretty: parameters.isPretty) {
-            $0.object {
-                for text in asked {
-                    $0.key(text)
-                    lookupResponse(text, collection: parameters["collection"]).write(&$0)
-                }
-            }
-        }
-    }
-
-    /// Returns the text before the comma of a file id such as `3,01637037d6`.
-    private static func volumePart(_ text: String) -> String {
-        String(text.prefix { $0 != "," })
-    }
-
-    private func lookupResponse(
-        _ text: String, collection: String
-    ) -> (status: Int, retryAfter: Int?, write: (inout JSONWriter) -> Void) {
-        func named(_ json: inout JSONWriter, _ body: (inout JSONWriter) -> Void) {
-            json.object {
-                if !text.isEmpty {
-                    $0.field("volumeOrFileId", text)
-                    $0.field("volumeId", text)
-                }
-                body(&$0)
-            }
-        }
-        func refused(_ error: String) -> (inout JSONWriter) -> Void {
-            { json in named(&json) { $0.field("error", error) } }
-        }
-        guard let volume = MasterHandler.volumeID(text) else {
-            return (404, nil, refused("unknown volume id \(text)"))
-        }
-        switch core.lookUp(volume, collection: collection) {
-        case .found(let places):
-            return (
-                200, nil,
-                { json in
-                    named(&json) {
-                        $0.key("locations")
-                        $0.locations(places)
-                    }
-                }
-            )
-        case .missing:
-            let why = core.shared.withLock { $0.foreignClusterRefusal.map { "; \($0)" } ?? "" }
-            return (404, nil, refused("volume id \(text) not found\(why)"))
-        case .unavailable(let message):
-            return (503, MasterHandler.unavailableRetry, refused(message))
-        case .warmingUp(let seconds):
-            return (503, seconds, refused("service \(LegacyError.warmingUp), please retry"))
-        }
     }
 
     /// Parses a decimal volume id, truncating it to 32 bits.
@@ -239,7 +183,7 @@ extension MasterHandler {
         case .file: text = MasterHandler.redirectVolume(request.path)
         case .lookup:
             let query = request.query
-            text = MasterHandler.volumePart(query["fileId"] ?? query["volumeId"] ?? "")
+            text = VolumeLookup.volumePart(query["fileId"] ?? query["volumeId"] ?? "")
         default: return false
         }
         guard !request.hasBody, let volume = MasterHandler.volumeID(text) else { return false }

@@ -12,16 +12,11 @@ struct MasterClients: Sendable {
     let forwarded: ForwardedRequests
     /// The client that sends `/submit` and `/delete` requests on to volume servers.
     let volumes: HTTPClient
-    /// The source of the versions in reports and pages.
-    let survey: PeerSurvey
-    /// The lookups of file ids that the status page has in flight.
-    let fileChecks = FileChecks()
 
     init(loops: Loops) {
         var limits = HTTPClient.Limits()
         limits.connect = .seconds(1)
         leader = HTTPClient(loops: loops, limits: limits)
-        survey = PeerSurvey(client: leader)
         forwarded = ForwardedRequests(loops: loops)
         limits.connect = .seconds(5)
         limits.collected = MasterClients.responseBytes

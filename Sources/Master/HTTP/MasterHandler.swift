@@ -11,10 +11,12 @@ import ReplicaControl
 struct MasterHandler: RequestHandler {
     let core: MasterCore
     let clients: MasterClients
+    private let admin: any MasterAdminHandler
     /// The precomputed request for an assign without parameters.
     let plainAssign: AssignRequest
 
-    init(core: MasterCore, clients: MasterClients) {
+    init(core: MasterCore, clients: MasterClients, admin: any MasterAdminHandler.Type) {
+        self.admin = admin.init(core: core, client: clients.leader)
         self.core = core
         self.clients = clients
         plainAssign = AssignRequest(
@@ -31,7 +33,7 @@ struct MasterHandler: RequestHandler {
     @inline(never)
     private func authorize(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if let refusal = refusal(route.permission, request, exchange) {
-            if route == .filePage { return refuseFilePage(request, exchange) }
+            if route == .filePage { return admin.refuseFilePage(request, exchange) }
             return refusal.send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
@@ -71,27 +73,27 @@ struct MasterHandler: RequestHandler {
         case .submit: submit(request, exchange)
         case .file: redirect(request, exchange)
         case .unclean: clean(request, exchange)
-        case .page, .ownPage, .volumePage, .filePage: page(route, request, exchange)
-        case .clusterReport: report(request, exchange)
-        case .directories:
-            sendListing(request, exchange) { simpleReply(route, request) }
-        case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .unknown,
-            .statsCounter, .statsMemory, .statsTLS:
-            simpleReply(route, request).send(request, exchange)
-        case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .volumeLookup,
-            .collectionDelete, .collectionInfo, .delete, .replicas:
-            withParameters(request, exchange) { parameters in
-                logChange(route, parameters, request, exchange)
-                administer(route, parameters, request, exchange)
+        case .unknown: Reply.notFound.send(request, exchange)
+        case .volumeLookup:
+            withParameters(request, exchange) {
+                VolumeLookup(core).reply($0).send(request, exchange)
             }
-        case .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
+        case .delete:
+            withParameters(request, exchange) { parameters in
+                Task { await deleteFiles(parameters).sendLater(request, exchange) }
+            }
+        case .page, .ownPage, .volumePage, .filePage, .clusterReport:
+            admin.show(route, request, exchange, showsCookies: showsCookies(request, exchange))
+        case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .directories,
+            .statsCounter, .statsMemory, .statsTLS:
+            admin.serveLocal(route, request, exchange)
+        case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .collectionDelete, .collectionInfo,
+            .replicas, .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job,
+            .jobStop, .jobs,
             .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules:
             withParameters(request, exchange) { parameters in
                 logChange(route, parameters, request, exchange)
-                Task(executorPreference: ListingExecutor.shared) {
-                    let reply = await operate(route, parameters, request.method)
-                    reply.sendLater(request, exchange)
-                }
+                admin.administer(route, parameters, request, exchange)
             }
         }
     }
@@ -108,17 +110,10 @@ struct MasterHandler: RequestHandler {
             isForwarded: request.hasHeader("x-weed-forwarded"))
     }
 
-    /// Builds a response off the event loop and sends it; for routes that scan all volumes.
-    func sendListing(
-        _ request: HTTPRequest, _ exchange: Exchange, _ reply: @escaping @Sendable () -> Reply
-    ) {
-        Task(executorPreference: ListingExecutor.shared) { reply().sendLater(request, exchange) }
-    }
-
     /// Returns whether a status page may show the cookies of file ids, which only admins may see.
     ///
     /// A forwarded request never qualifies: followers forward page requests for any client.
-    func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+    private func showsCookies(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
         !request.hasHeader("x-weed-forwarded") && refusal(.admin, request, exchange) == nil
     }
 

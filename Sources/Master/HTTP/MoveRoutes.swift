@@ -4,12 +4,16 @@ import ReplicaControl
 import Synchronization
 
 /// The handlers of the operator routes for moves, drains and balancing.
-extension MasterCore {
+struct MoveRoutes {
+    let core: MasterCore
+
     func move(_ parameters: Parameters) throws(Refusal) -> MoveReport {
-        let (id, request) = (try parameters.volumeID(), try requireWarmLeader().move(parameters))
+        let (id, request) = (
+            try parameters.volumeID(), try core.requireWarmLeader().move(parameters)
+        )
         let job: Job
         do throws(Refusal) {
-            job = try submit(request, for: id)
+            job = try JobRoutes(core: core).submit(request, for: id)
         } catch {
             guard error.status == 406 else { throw error }
             throw Refusal(406, "cannot move volume \(id): \(error.text)", cause: error.cause)
@@ -26,28 +30,23 @@ extension MasterCore {
             throw Refusal(406, "there is no move \(id): see /vol/moves")
         }
         guard !move.job.state.isOver else { throw Refusal(406, "move \(id) has already ended") }
-        return MoveReport(try stopJob(parameters)) ?? move
+        return MoveReport(try JobRoutes(core: core).stopJob(parameters)) ?? move
     }
 
     func moves(_ parameters: Parameters) throws(Refusal) -> [MoveReport] {
-        try jobs(parameters).compactMap(MoveReport.init)
+        try JobRoutes(core: core).jobs(parameters).compactMap(MoveReport.init)
     }
 
     func drains(_ parameters: Parameters) throws(Refusal) -> [DrainReport] {
         let (node, directory) = (parameters["node"], parameters["directory"])
-        return drainReports(try requireLeader()).filter {
+        return core.drainReports(try core.requireLeader()).filter {
             node.isEmpty || $0.drain.isNamed(node, directory.isEmpty ? $0.drain.path : directory)
         }
     }
 
     func balance(isAsked: Bool, pretty: Bool) throws(Refusal) -> Reply {
-        if isAsked {
-            change { shared in
-                shared.leader?.scheduler.requestBalance()
-                shared.stateVersion += 1
-            }
-        }
-        let view = try requireLeader()
+        if isAsked { core.requestBalance() }
+        let view = try core.requireLeader()
         let shares = Set(view.topology.connectedServers.flatMap(\.diskTypes)).sorted().map {
             ServerShare.all($0, view.topology, view.scheduler)
         }

@@ -4,15 +4,21 @@ import HTTPServer
 import Pages
 
 /// Serves the HTML pages and the health report, and hides the cookies of file ids in them.
-extension MasterHandler {
-    func report(_ request: HTTPRequest, _ exchange: Exchange) {
+/// Serves the status pages, and their content as JSON.
+struct PageRoutes {
+    let core: MasterCore
+    /// The source of the versions in reports and pages.
+    let survey: PeerSurvey
+    /// The lookups of file ids that the status page has in flight.
+    let fileChecks = FileChecks()
+
+    func report(_ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
         guard request.method == .get || request.method == .head else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
-        let showsCookies = showsCookies(request, exchange)
         Task(executorPreference: ListingExecutor.shared) {
-            let peers = await clients.survey.versions(core)
-            var reply = clusterReport(
+            let peers = await survey.versions(core)
+            var reply = ClusterReport(core: core).reply(
                 peers, isForwarded: request.hasHeader("x-weed-forwarded"),
                 pretty: !(request.query["pretty"] ?? "").isEmpty)
             if !showsCookies {
@@ -22,13 +28,13 @@ extension MasterHandler {
         }
     }
 
-    func page(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
+    func page(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
         let isReading = request.method == .get || request.method == .head
         guard isReading || route == .page || route == .ownPage else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
         // A replica's error may name the true cookie of a file that was looked up with a wrong one.
-        let showsCookies = route != .filePage && showsCookies(request, exchange)
+        let showsCookies = route != .filePage && showsCookies
         Task(executorPreference: ListingExecutor.shared) {
             let reply: Reply
             do throws(PageFailure) {
@@ -55,9 +61,9 @@ extension MasterHandler {
         case .volumePage: return try VolumePage.html(core, id: request.query["id"] ?? "", address)
         case .filePage:
             return try await FilePage.html(
-                core, id: request.query["fid"] ?? "", clients.fileChecks, address)
+                core, id: request.query["fid"] ?? "", fileChecks, address)
         default:
-            let peers = await clients.survey.versions(core)
+            let peers = await survey.versions(core)
             return StatusPage.html(core, address, peers)
         }
     }

@@ -3,7 +3,7 @@ import Model
 import Bytes
 
 /// The form and query parameters of a request; form values take precedence.
-struct Parameters: Sendable {
+package struct Parameters: Sendable {
     /// The maximum size of a form body in bytes.
     static let formLimit: UInt64 = 1 << 20
     /// The maximum number of fields that are read from a multipart form.
@@ -14,16 +14,16 @@ struct Parameters: Sendable {
     init(query: Query) { self.query = query }
 
     /// Returns the first value of a parameter, or an empty string if it is absent.
-    subscript(_ name: String) -> String { query[name] ?? "" }
+    package subscript(_ name: String) -> String { query[name] ?? "" }
 
     /// Returns all values of a repeated parameter.
-    func all(_ name: String) -> [String] { query.all(name) }
+    package func all(_ name: String) -> [String] { query.all(name) }
 
     var items: [(name: String, value: String)] { query.items }
-    var names: [String] { query.items.map(\.name) }
+    package var names: [String] { query.items.map(\.name) }
 
     /// Whether the client asked for indented JSON.
-    var isPretty: Bool { !self["pretty"].isEmpty }
+    package var isPretty: Bool { !self["pretty"].isEmpty }
 
     /// Inserts form parameters before the query parameters.
     mutating func prepend(_ form: Query) {
@@ -153,8 +153,8 @@ enum MultipartForm {
 }
 
 /// An invalid parameter; `description` is sent to the client.
-struct ParameterError: Error, Sendable, CustomStringConvertible {
-    let description: String
+package struct ParameterError: Error, Sendable, CustomStringConvertible {
+    package let description: String
 }
 
 extension Parameters {
@@ -174,13 +174,15 @@ extension Parameters {
     }
 
     /// Parses the collection, replication, TTL and disk type.
-    func layout(_ configuration: MasterConfiguration) throws(ParameterError) -> RequestedLayout {
+    package func layout(_ configuration: MasterConfiguration) throws(ParameterError)
+        -> RequestedLayout
+    {
         try RequestedLayout(
             collection: self["collection"], replication: self["replication"], ttl: self["ttl"],
             diskType: self["disk"], defaultReplication: configuration.defaultReplication)
     }
 
-    var constraint: PlacementConstraint {
+    package var constraint: PlacementConstraint {
         PlacementConstraint(
             dataCenter: self["dataCenter"], rack: self["rack"], node: self["dataNode"])
     }

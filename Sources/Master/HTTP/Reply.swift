@@ -1,16 +1,16 @@
 import Access
-import HTTPServer
-import Bytes
+package import HTTPServer
+package import Bytes
 import Sockets
-import ReplicaControl
+package import ReplicaControl
 
 /// A complete HTTP response, which can be built on any thread.
-struct Reply: Sendable {
+package struct Reply: Sendable {
     var status: Int
     var contentType: String?
-    var body = ByteBuffer()
+    package var body: ByteBuffer
     /// Seconds for `Retry-After`.
-    var retryAfter: Int?
+    package var retryAfter: Int?
     /// Target of a redirect.
     var location: String?
     /// The value of the `Allow` header.
@@ -20,7 +20,19 @@ struct Reply: Sendable {
     /// The bearer token for the `Authorization` header.
     var token: String?
     /// The reason for denying access, which is sent in a header because the body is empty.
-    var refusal: String?
+    package var refusal: String?
+
+    package init(
+        status: Int, contentType: String? = nil, body: ByteBuffer = ByteBuffer(),
+        location: String? = nil, allow: String? = nil, refusal: String? = nil
+    ) {
+        self.status = status
+        self.contentType = contentType
+        self.body = body
+        self.location = location
+        self.allow = allow
+        self.refusal = refusal
+    }
 
     /// The header that forbids caching; every response carries it.
     ///
@@ -28,15 +40,15 @@ struct Reply: Sendable {
     /// forever.
     static let uncached = "Cache-Control: no-store\r\n"
 
-    static let json = "application/json"
-    static let html = "text/html; charset=utf-8"
-    static let plain = "text/plain; charset=utf-8"
+    package static let json = "application/json"
+    package static let html = "text/html; charset=utf-8"
+    package static let plain = "text/plain; charset=utf-8"
 
     private static let uncachedLines = Array(uncached.utf8)
 
-    static func empty(_ status: Int) -> Reply { Reply(status: status) }
+    package static func empty(_ status: Int) -> Reply { Reply(status: status) }
 
-    static func json(
+    package static func json(
         _ status: Int = 200, pretty: Bool = false, _ body: (inout JSONWriter) -> Void
     ) -> Reply {
         var json = JSONWriter(pretty: pretty)
@@ -47,29 +59,31 @@ struct Reply: Sendable {
     }
 
     /// Returns a response with the body `{"error":"…"}`.
-    static func error(_ status: Int, _ text: String, pretty: Bool = false) -> Reply {
+    package static func error(_ status: Int, _ text: String, pretty: Bool = false) -> Reply {
         json(status, pretty: pretty) { $0.object { $0.field("error", text) } }
     }
 
     /// Returns a 503 response that makes a forwarding master repeat `request` at the next leader.
-    static func lostLeadership(_ request: HTTPRequest, pretty: Bool) -> Reply {
+    package static func lostLeadership(_ request: HTTPRequest, pretty: Bool) -> Reply {
         var reply = Refusal.lostLeadership.reply(pretty: pretty)
         reply.isNotLeading = request.hasHeader("x-weed-forwarded")
         return reply
     }
 
-    static let notFound = Reply(
+    package static let notFound = Reply(
         status: 404, contentType: Reply.plain, body: ByteBuffer(string: "404 page not found\n"))
 
-    static func methodNotAllowed(_ allow: String) -> Reply { Reply(status: 405, allow: allow) }
+    package static func methodNotAllowed(_ allow: String) -> Reply {
+        Reply(status: 405, allow: allow)
+    }
 
     /// Sends the response; must be called on the exchange's event loop.
-    func send(_ request: HTTPRequest, _ exchange: Exchange) {
+    package func send(_ request: HTTPRequest, _ exchange: Exchange) {
         send(responseBody(request), to: exchange)
     }
 
     /// Sends the status and the headers with another body.
-    func send(_ body: ResponseBody, to exchange: Exchange) {
+    package func send(_ body: ResponseBody, to exchange: Exchange) {
         exchange.respond(HTTPStatus(status), body: body) { headers in
             if let contentType {
                 headers.add("Content-Type", contentType)
@@ -86,7 +100,7 @@ struct Reply: Sendable {
     }
 
     /// Sends the response from any thread.
-    func sendLater(_ request: HTTPRequest, _ exchange: Exchange) {
+    package func sendLater(_ request: HTTPRequest, _ exchange: Exchange) {
         exchange.loop.execute { send(request, exchange) }
     }
 

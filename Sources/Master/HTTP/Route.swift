@@ -2,7 +2,7 @@ import Access
 import Glibc
 
 /// The master's HTTP endpoints.
-enum Route: Sendable, Hashable, CaseIterable {
+package enum Route: Sendable, Hashable, CaseIterable {
     case assign, lookup, status
     case volumeGrow, volumeStatus, volumeVacuum, volumeLookup, volumeAccept
     /// Lists the data directories of a volume server that the catalog knows.

@@ -44,9 +44,9 @@ enum StatusPage {
     static func html(
         _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions()
     ) -> HTML {
-        let view = core.clusterView()
+        let view = ClusterView.of(core)
         let masters = MasterRow.rows(core, view.masters, peers)
-        var page = frame(core, core.healthIssues(view), verdict: "")
+        var page = frame(core, HealthIssues(core: core).all(view), verdict: "")
         if !masters.isEmpty {
             page.facts = [
                 ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")

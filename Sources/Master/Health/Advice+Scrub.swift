@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import Pages
-internal import ReplicaControl
+import ReplicaControl
 
 extension Advice {
     var scrubOverdue: HealthIssue? {

@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Pages
-internal import ReplicaControl
+import ReplicaControl
 
 /// Describes the cluster's health issues, with the commands that resolve them.
 struct Advice {

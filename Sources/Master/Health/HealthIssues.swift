@@ -7,24 +7,25 @@ import Platform
 import Raft
 import Synchronization
 
-extension MasterCore {
+/// Collects the health issues of the masters, the volume servers and the volumes.
+struct HealthIssues {
+    let core: MasterCore
+
     /// Returns all health issues that this master knows of.
-    func healthIssues(_ view: ClusterView) -> [HealthIssue] {
+    func all(_ view: ClusterView) -> [HealthIssue] {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
-            + accessIssues
-            + ClusterClocks(view.leader?.view.topology, followers: followers.reports)
-            .issues(own: clock.state, at: advertised)
+            + core.accessIssues
+            + ClusterClocks(view.leader?.view.topology, followers: core.followers.reports)
+            .issues(own: core.clock.state, at: core.advertised)
     }
 
     /// Reports the masters whose directory is full or has vanished.
     private func directoryIssues(_ view: MastersView) -> [HealthIssue] {
-        let own = FollowerPoll.Report(
-            address: advertised, directoryProblem: directoryProblem.withLock { $0 })
         let lostState =
             view.raftStatus.membership.members.count > 1
             ? "If its state is lost, restart it with an empty `-mdir` and `-peers=<another master>`."
             : "If its state is lost, see \"All masters are lost\" in the manual."
-        return ([own] + followers.reports).compactMap { master in
+        return ([core.ownReport] + core.followers.reports).compactMap { master in
             master.directoryProblem.map {
                 HealthIssue(
                     .attention, "Master \(master.address) cannot keep its state", reasons: [$0],
@@ -35,10 +36,34 @@ extension MasterCore {
         }
     }
 
+    /// Reports masters that are in another cluster or unreachable at their advertised address.
+    private var peerHealthIssues: [HealthIssue] {
+        let issues = core.peerIssues
+        func reasons(_ kind: PeerIssue.Kind) -> [String] {
+            issues.filter { $0.kind == kind }.map(\.text)
+        }
+        let split = HealthIssue(
+            .attention, "A configured master belongs to another cluster",
+            reasons: reasons(.otherCluster),
+            remedy:
+                "If the clusters are meant to be separate, take it out of `-peers`. Otherwise choose the "
+                + "cluster to keep, and copy the files out of the other one first: their volume ids "
+                + "overlap. Then stop each master of the other one, run "
+                + "`weed raft reset -mdir=<its directory>`, and start it with "
+                + "`-peers=<a master that is kept>`.")
+        let unreachable = HealthIssue(
+            .attention, "A master is not reached at the address it advertises",
+            reasons: reasons(.unreachableAddress),
+            remedy:
+                "Clients and volume servers are sent to that address. Check its `-ip` and `-ip.bind`, "
+                + "DNS and firewalls.")
+        return [split, unreachable].filter { !$0.reasons.isEmpty }
+    }
+
     private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
         let masters =
-            (configuration.access.hasFailedReload ? [advertised] : [])
-            + followers.reports.filter(\.hasFailedReload).map(\.address)
+            (core.configuration.access.hasFailedReload ? [core.advertised] : [])
+            + core.followers.reports.filter(\.hasFailedReload).map(\.address)
         let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
         return all.isEmpty ? [] : [.failedReload(on: all)]
@@ -47,7 +72,8 @@ extension MasterCore {
     private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
-        let advice = Advice(leader, master: advertised, view.masters.raftStatus.catalogBlockers)
+        let advice = Advice(
+            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers)
         let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
@@ -61,7 +87,8 @@ extension MasterCore {
         if unplaced.isEmpty {
             unplaced =
                 UnplacedDefaults(
-                    topology: leader.view.topology, replication: configuration.defaultReplication
+                    topology: leader.view.topology,
+                    replication: core.configuration.defaultReplication
                 ).issues
         }
         let all =
@@ -81,8 +108,8 @@ extension MasterCore {
                 + " again, each with its `-mdir`. If they are running, check name resolution, the "
                 + "network and their disks. Only if the directories of most masters are "
                 + "permanently lost, see `weed help raft recover`, which can lose recent changes")
-        if view.raftStatus.stopped != nil, configuration.hasVolumeServer,
-            directoryProblem.withLock({ $0 }) != nil
+        if view.raftStatus.stopped != nil, core.configuration.hasVolumeServer,
+            core.ownReport.directoryProblem != nil
         {
             issue.remedy = "This master restarts by itself when its disk has room again."
             return issue
@@ -97,14 +124,15 @@ extension MasterCore {
     }
 
     private func silentMasters(_ view: MastersView) -> [HealthIssue] {
-        memberRows(view).compactMap { row in
+        MemberRow.rows(core, view).compactMap { row in
             if row.hasRegressed {
                 return HealthIssue(
                     .attention, "Master \(row.address) has lost acknowledged Raft entries",
                     remedy:
                         "Its directory was restored from a backup, or its disk lost synced "
                         + "writes. Remove it with `weed raft remove \(row.id) "
-                        + "-master=\(advertised.shellWord)`, then start it with an empty `-mdir`.")
+                        + "-master=\(core.advertised.shellWord)`, then start it with an empty `-mdir`."
+                )
             }
             if row.isStalled || row.isLeader && view.raftStatus.timing.isDiskStalled {
                 return HealthIssue(
@@ -115,13 +143,13 @@ extension MasterCore {
             return HealthIssue(
                 .attention, "Master \(row.address) is not responding",
                 remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
-                    + "remove \(row.id) -master=\(advertised.shellWord)`, and see \"Replace a "
+                    + "remove \(row.id) -master=\(core.advertised.shellWord)`, and see \"Replace a "
                     + "machine\" in the manual.")
         }
     }
 
     private func noServer(_ view: LeaderView) -> HealthIssue {
-        let start = "`weed volume -dir=<directory> -master=\(advertised.shellWord)`"
+        let start = "`weed volume -dir=<directory> -master=\(core.advertised.shellWord)`"
         let reasons = view.foreignClusterRefusal.map { [$0] } ?? []
         guard view.topology.acceptedVolumeID > 0 else {
             return HealthIssue(

@@ -68,7 +68,7 @@ final class PeerSurvey: Sendable {
 
     /// Returns the versions that are known after a wait of at most ``patience``.
     func versions(_ core: MasterCore) async -> PeerVersions {
-        let masters = core.memberRows(core.currentMasters).filter { !$0.isOwn && !$0.isSilent }
+        let masters = MemberRow.rows(core, core.currentMasters).filter { !$0.isOwn && !$0.isSilent }
         ask(masters: Dictionary(masters.map { ($0.address, $0.id) }) { first, _ in first })
         ask(servers: core.topology.servers.values.filter { !$0.isSilent }.map(\.link))
         let deadline = ContinuousClock.now + Self.patience

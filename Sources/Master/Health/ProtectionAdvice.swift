@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import Pages
-internal import ReplicaControl
+import ReplicaControl
 
 /// Notes the encoded volumes that survive less than an operator would expect.
 ///

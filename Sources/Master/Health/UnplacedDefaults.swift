@@ -1,10 +1,10 @@
 import Allocation
 import Cluster
-import Model
-import Pages
+package import Model
+package import Pages
 
 /// Finds the default settings that the servers cannot satisfy, before an upload has failed.
-struct UnplacedDefaults {
+package struct UnplacedDefaults {
     static let remedy =
         "Start or add volume servers with a suitable `-disk`, `-rack` and `-dataCenter`. "
         + "Or change the defaults, in the collection's rule or the masters' `-defaultReplication`."
@@ -13,7 +13,12 @@ struct UnplacedDefaults {
     /// The masters' `-defaultReplication`.
     let replication: ReplicaPlacement
 
-    var issues: [HealthIssue] {
+    package init(topology: Topology, replication: ReplicaPlacement) {
+        self.topology = topology
+        self.replication = replication
+    }
+
+    package var issues: [HealthIssue] {
         // A cluster without volume servers has an issue of its own.
         guard !topology.servers.isEmpty else { return [] }
         let isUsed = topology.catalog.rules["*"].replication == nil

@@ -1,13 +1,13 @@
 import Allocation
 import Cluster
 import Model
-import Pages
+package import Pages
 
 /// The collections whose uploads have recently failed because no servers fit their defaults.
 ///
 /// Such a collection may have no volume whose health would show this. An impossible setting that a
 /// client has chosen is no fault.
-struct UnplacedUploads: Sendable {
+package struct UnplacedUploads: Sendable {
     private static let limit = 16
     /// How long a failure is reported while its cause remains.
     private static let memory = Duration.seconds(300)
@@ -21,7 +21,7 @@ struct UnplacedUploads: Sendable {
         failures = failures.suffix(Self.limit - 1) + [(request, now)]
     }
 
-    func issues(in topology: Topology, now: Duration) -> [HealthIssue] {
+    package func issues(in topology: Topology, now: Duration) -> [HealthIssue] {
         let reasons = failures.filter { now - $0.at < Self.memory }
             .compactMap { Self.reason($0.request, topology) }
         // A cluster without volume servers has an issue of its own.

@@ -1,16 +1,16 @@
 import Cluster
-import Model
+package import Model
 import ReplicaControl
 
 /// An upper bound on the bytes of new files that fit with one replication setting and disk type.
-struct UsableSpace {
+package struct UsableSpace {
     typealias Room = (location: Location, bytes: UInt64)
 
-    let replication: ReplicaPlacement
-    let diskType: String
-    let bytes: UInt64
+    package let replication: ReplicaPlacement
+    package let diskType: String
+    package let bytes: UInt64
 
-    init(_ key: LayoutKey, in topology: Topology) {
+    package init(_ key: LayoutKey, in topology: Topology) {
         (replication, diskType) = (key.replication, key.diskType)
         let rooms = topology.servers.values.compactMap { server -> Room? in
             let capacity = server.capacity(key.diskType)

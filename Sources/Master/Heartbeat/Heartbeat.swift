@@ -4,13 +4,13 @@ import Model
 import ReplicaControl
 
 /// The sequence number of a heartbeat stream.
-typealias ConnectionID = UInt64
+package typealias ConnectionID = UInt64
 
 /// The leader's connection to a volume server.
-struct ServerLink: Sendable {
+package struct ServerLink: Sendable {
     /// Increases with every stream; a server's newer stream replaces its older one.
-    let connection: ConnectionID
-    let peer: any VolumeServerPeer
+    package let connection: ConnectionID
+    package let peer: any VolumeServerPeer
     /// The source IP address of the heartbeats.
     var host = ""
     /// Returns whether the server answers on this stream, and closes the stream if it does not.

@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Log
 import Metrics
-import Model
+package import Model
 import Synchronization
 import ReplicaControl
 
@@ -150,7 +150,7 @@ extension MasterCore {
     }
 
     /// Ensures that no master assigns a key up to and including `key` from now on.
-    func raiseKeys(through key: NeedleKey) async throws(ProposalError) {
+    package func raiseKeys(through key: NeedleKey) async throws(ProposalError) {
         if key >= shared.withLock({ $0.keyCeiling }) {
             let result = try await consensus.propose(.raiseKeyCeiling(key))
             if case .keyCeiling(let ceiling) = result {

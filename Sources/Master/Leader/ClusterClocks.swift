@@ -1,15 +1,15 @@
-import Metrics
+package import Metrics
 import Model
-import Pages
-import Platform
+package import Pages
+package import Platform
 import ReplicaControl
 
 /// How the clocks of the other masters and of the volume servers compare with the leader's.
-struct ClusterClocks {
+package struct ClusterClocks {
     private let servers: [(url: String, clock: ClockStatus)]
     private let followers: [(url: String, lead: Int64)]
 
-    init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
+    package init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
         servers = topology?.sortedServers.map { ($0.url, $0.clock) } ?? []
         self.followers = followers.map { ($0.address, $0.clockLead) }
     }
@@ -29,7 +29,7 @@ struct ClusterClocks {
     }
 
     /// Reports unequal clocks and jumps; `own` belongs to this master, which is at `address`.
-    func issues(own: ClockTrust, at address: String) -> [HealthIssue] {
+    package func issues(own: ClockTrust, at address: String) -> [HealthIssue] {
         let differences = unequal.map {
             "\($0.name) is \(Quantity.time(abs($0.lead))) \($0.lead > 0 ? "ahead of" : "behind") "
                 + "master \(address)"
@@ -48,7 +48,7 @@ struct ClusterClocks {
         ]
     }
 
-    func write(to text: inout MetricsText) {
+    package func write(to text: inout MetricsText) {
         text.gauge(
             "weed_clock_difference_seconds",
             "Largest difference between the leader's clock and another server's; 0 if all agree."

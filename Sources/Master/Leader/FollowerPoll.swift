@@ -9,17 +9,17 @@ import Synchronization
 import WireMessages
 
 /// What the leader learns by polling its followers, because Raft messages carry no such status.
-final class FollowerPoll: Sendable {
+package final class FollowerPoll: Sendable {
     /// The time between two polls, and the timeout of each call.
     static let interval = Duration.seconds(3)
 
     /// One follower's answer.
-    struct Report: Sendable {
-        var address: String
+    package struct Report: Sendable {
+        package internal(set) var address: String
         /// Whether the last reload of its security settings failed.
-        var hasFailedReload = false
+        package internal(set) var hasFailedReload = false
         /// What is wrong with its `-mdir`, if anything.
-        var directoryProblem: String?
+        package internal(set) var directoryProblem: String?
         /// Its ``MasterCore/serverContacts``.
         var serverContacts: UInt64 = 0
         /// The seconds by which its clock is ahead of this master's; 0 if they agree.
@@ -29,7 +29,9 @@ final class FollowerPoll: Sendable {
     private let latest = Mutex<[NodeID: Report]>([:])
 
     /// The last report of each follower, sorted by address.
-    var reports: [Report] { latest.withLock { $0.values.sorted { $0.address < $1.address } } }
+    package var reports: [Report] {
+        latest.withLock { $0.values.sorted { $0.address < $1.address } }
+    }
 
     /// Polls while `core` leads, and hands over if volume servers reach only the followers.
     func run(_ core: MasterCore, over channels: PeerChannels) async {

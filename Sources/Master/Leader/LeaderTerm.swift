@@ -8,7 +8,7 @@ import Synchronization
 /// Starts and ends this master's periods as leader (``LeaderTerm``) as the Raft status changes.
 extension MasterCore {
     /// Whether this master is the leader and serves requests.
-    var isLeading: Bool { leading.load(ordering: .relaxed) }
+    package var isLeading: Bool { leading.load(ordering: .relaxed) }
 
     /// The extra time to allow for an election or a few commits when disks or networks are slow.
     var extraWait: Duration { consensus.raftStatus.extraWait }

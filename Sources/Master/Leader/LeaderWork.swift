@@ -1,5 +1,5 @@
 import Allocation
-import Cluster
+package import Cluster
 import Log
 import Model
 import Platform
@@ -15,7 +15,7 @@ extension MasterCore {
     private static let growthSeconds = 5
 
     /// The executor that accepts job requests; `nil` unless this master is the leader.
-    var executor: Executor? { shared.executor }
+    package var executor: Executor? { shared.executor }
 
     /// Runs the background tasks until the end of the term cancels them.
     func lead(_ term: LeaderTerm) async {

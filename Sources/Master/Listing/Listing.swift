@@ -2,13 +2,13 @@ import RPC
 import Synchronization
 
 /// The reason why a listing was refused or aborted.
-enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertible {
+package enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertible {
     case lostLeadership
     case busy(limit: Int)
     case stalled(Duration)
     case tooSlow(Duration)
 
-    var description: String {
+    package var description: String {
         switch self {
         case .lostLeadership: Refusal.lostLeadership.text
         case .busy(let limit): "this master is already sending \(limit) large listings: try again"
@@ -33,9 +33,9 @@ enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertibl
 /// A listing in progress, which is produced from one snapshot as fast as its reader takes it.
 ///
 /// Reading the live topology instead could list a replica that is being moved twice, or not at all.
-final class Listing: Sendable {
+package final class Listing: Sendable {
     /// Decides which slot a listing needs in a large cluster.
-    enum Kind {
+    package enum Kind {
         /// The listing takes one of the slots for HTTP, where only admins may list.
         case http
         /// The listing takes one of the slots for gRPC, which is open to more callers.
@@ -59,10 +59,10 @@ final class Listing: Sendable {
         self.isLarge = isLarge
     }
 
-    var limits: ListingLimits { core.configuration.listingLimits }
+    package var limits: ListingLimits { core.configuration.listingLimits }
 
     /// Runs `body` on the ``ListingExecutor``, and cancels it when a limit or the term runs out.
-    static func run(
+    package static func run(
         on core: MasterCore, kind: Kind = .http,
         _ body: @escaping @Sendable (Listing) async throws -> Void
     ) async throws {
@@ -95,7 +95,7 @@ final class Listing: Sendable {
     }
 
     /// Takes the snapshot, which the caller should release as early as it can.
-    func snapshot() throws -> LeaderView {
+    package func snapshot() throws -> LeaderView {
         guard let view = core.leaderView, core.isCurrent(term) else {
             throw ListingError.lostLeadership
         }
@@ -112,7 +112,7 @@ final class Listing: Sendable {
     private var hasLostTerm: Bool { !core.isCurrent(term) && !outlivesTerm.withLock { $0 } }
 
     /// Runs `write`, which passes a piece to the reader and may wait for it.
-    func send(_ write: () async throws -> Void) async throws {
+    package func send(_ write: () async throws -> Void) async throws {
         try await pause()
         waitStart.withLock { $0 = .now }
         defer { waitStart.withLock { $0 = nil } }
@@ -120,7 +120,7 @@ final class Listing: Sendable {
     }
 
     /// Lets health checks and other listings use the thread; throws if the listing is aborted.
-    func pause() async throws {
+    package func pause() async throws {
         try Task.checkCancellation()
         if isLarge { await Task.yield() }
     }

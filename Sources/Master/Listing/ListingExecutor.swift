@@ -4,18 +4,18 @@ import Platform
 ///
 /// On an event loop such work would delay assigns, and on the global executor it would delay
 /// heartbeats and jobs. A task takes its topology snapshot when it runs, not when it is queued.
-final class ListingExecutor: TaskExecutor {
-    static let shared = ListingExecutor()
+package final class ListingExecutor: TaskExecutor {
+    package static let shared = ListingExecutor()
 
     /// Two threads, so that one long listing does not delay a health check.
     private let pool = WorkerPool(name: "master-list", count: 2)
 
-    func enqueue(_ job: consuming ExecutorJob) {
+    package func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
         pool.submit { unsafe job.runSynchronously(on: self.asUnownedTaskExecutor()) }
     }
 
-    static func run<R: Sendable>(_ body: @escaping @Sendable () -> R) async -> R {
+    package static func run<R: Sendable>(_ body: @escaping @Sendable () -> R) async -> R {
         await Task(executorPreference: shared) { body() }.value
     }
 }

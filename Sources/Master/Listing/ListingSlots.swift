@@ -1,11 +1,11 @@
 import Synchronization
 
 /// The limits on listings, each of which keeps a snapshot of the topology while it is read.
-struct ListingLimits: Sendable {
+package struct ListingLimits: Sendable {
     /// The number of replicas above which a listing is large, and needs a slot.
     var smallReplicas = 2000
     /// The highest `limit` with which `/vol/replicas` needs no slot.
-    var smallPage = 100
+    package internal(set) var smallPage = 100
     /// The maximum number of large listings in progress, for HTTP and for gRPC each.
     var slots = 8
     /// The maximum number of listings that wait for a slot.
@@ -17,7 +17,7 @@ struct ListingLimits: Sendable {
     /// How long a whole listing may take.
     var totalTimeout = Duration.seconds(1800)
     /// The number of bytes after which a piece is sent.
-    var pieceBytes = 256 << 10
+    package internal(set) var pieceBytes = 256 << 10
 }
 
 /// Counts the large listings in progress, and makes further ones wait.

@@ -2,8 +2,8 @@ import Allocation
 import Cluster
 import Model
 import Pages
-import Sockets
 import ReplicaControl
+import Sockets
 
 /// A row of the status page's server table: the totals for one disk type on one volume server.
 struct DiskRow {

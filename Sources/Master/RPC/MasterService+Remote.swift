@@ -1,16 +1,17 @@
-public import Log
+package import Log
 import Model
 internal import PeerCalls
 import RPC
-public import Sockets
+package import Sockets
 
 extension MasterService {
     /// Starts a master that serves HTTP on `loops` and gRPC on `remoteLoops`.
-    public static func start(
-        _ configuration: MasterConfiguration, loops: Loops, remoteLoops: Loops, logger: Logger,
+    package static func start(
+        _ configuration: MasterConfiguration, admin: any MasterAdminHandler.Type, loops: Loops,
+        remoteLoops: Loops, logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void = { _, _ in }
     ) async throws -> MasterService {
-        try await start(configuration, loops: loops, logger: logger, ended: ended) {
+        try await start(configuration, admin: admin, loops: loops, logger: logger, ended: ended) {
             try await GRPCEndpoint.start($0, httpPort: $1, remoteLoops)
         }
     }

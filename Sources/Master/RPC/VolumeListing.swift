@@ -218,13 +218,13 @@ extension ReplicaPlacement {
 
 extension UInt64 {
     /// Returns the sum, saturating at `UInt64.max`.
-    func saturatingAdd(_ other: UInt64) -> UInt64 {
+    package func saturatingAdd(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum
     }
 
     /// Returns the product, saturating at `UInt64.max`.
-    func saturatingMultiply(_ other: UInt64) -> UInt64 {
+    package func saturatingMultiply(_ other: UInt64) -> UInt64 {
         let (product, overflow) = multipliedReportingOverflow(by: other)
         return overflow ? .max : product
     }

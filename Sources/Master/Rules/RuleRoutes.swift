@@ -39,7 +39,7 @@ struct RuleRoutes {
             guard rules.replace(old, with: new) == .applied else {
                 throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
             }
-            if old != new, !isDryRun, try await !commit(new, replacing: old) { continue }
+            if old != new, !isDryRun, try await !core.commit(new, replacing: old) { continue }
             let survey = RuleSurvey(view, rules, where: new.matches)
             var report = survey.reports(of: [new])[0]
             report.warning = survey.warning(
@@ -105,7 +105,7 @@ struct RuleRoutes {
 
     /// Throws unless every master can read a rule; a dry run has to notice that too.
     private func requireFormat(_ topology: Topology) throws(Refusal) {
-        if let blocker = core.consensus.raftStatus.formatBlockers[.rules] {
+        if let blocker = core.raftStatus.formatBlockers[.rules] {
             throw Refusal(406, blocker, cause: .refused)
         }
         // Without the catalog, the rule would exist only in this leader's memory.
@@ -114,27 +114,6 @@ struct RuleRoutes {
         }
     }
 
-    /// Returns `false` if another request has changed the rules meanwhile.
-    private func commit(_ new: CollectionRule, replacing old: CollectionRule) async throws(Refusal)
-        -> Bool
-    {
-        guard let environment = core.shared.withLock({ $0.leader?.environment }) else {
-            throw .lostLeadership
-        }
-        switch await environment.commit([.replaceRule(old, with: new)])[0] {
-        case .failure(let error):
-            throw Refusal(
-                error.kind == .refused ? 406 : 503, error.description, cause: CauseName(error.kind))
-        case .success(.conflict), .success(.full): return false
-        case .success(.applied):
-            core.logger.info(
-                "the rule of a collection was changed",
-                metadata: [
-                    "collection": "\(new.name.text)", "from": "\(old.flags)", "to": "\(new.flags)",
-                ])
-            return true
-        }
-    }
 }
 
 extension RuleReport: JSONFields {}

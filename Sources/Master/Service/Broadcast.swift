@@ -1,7 +1,7 @@
 import Synchronization
 
 /// A condition variable for tasks: a notification resumes every waiter.
-final class Broadcast: Sendable {
+package final class Broadcast: Sendable {
     private struct State {
         var next: UInt64 = 0
         var waiting: [UInt64: CheckedContinuation<Bool, Never>] = [:]
@@ -15,7 +15,9 @@ final class Broadcast: Sendable {
 
     var count: Int { state.withLock { $0.waiting.count } }
 
-    func notifyAll() {
+    package init() {}
+
+    package func notifyAll() {
         let waiting = state.withLock { state in
             defer { state.waiting = [:] }
             return state.waiting
@@ -51,7 +53,7 @@ final class Broadcast: Sendable {
     ///
     /// - Returns: `false` after a timeout or cancellation.
     @discardableResult
-    func wait(within limit: Duration?, unless isOver: () -> Bool) async -> Bool {
+    package func wait(within limit: Duration?, unless isOver: () -> Bool) async -> Bool {
         let id = state.withLock { state in
             state.next += 1
             return state.next

@@ -1,18 +1,15 @@
 import Allocation
 import Model
 import Platform
-import Synchronization
 
-extension MasterCore {
+extension Catalog {
     /// Returns the volumes that the catalog lists in each data directory of the server at `url`.
     ///
     /// A server whose directories are all missing or empty needs this to tell data loss from a
     /// first start.
     func directoryRecords(of url: String) -> [DirectoryRecord] {
-        let stored = consensus.state.catalog
-        let catalog = stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
         var records: [DirectoryID: DirectoryRecord] = [:]
-        for row in catalog.directories.values where row.url == url && !row.path.isEmpty {
+        for row in directories.values where row.url == url && !row.path.isEmpty {
             var record = DirectoryRecord(
                 id: row.name, time: row.lastSeen > 0 ? row.lastSeen : WallClock.seconds,
                 path: row.path, volumes: [])
@@ -20,7 +17,7 @@ extension MasterCore {
             records[row.id] = record
         }
         guard !records.isEmpty else { return [] }
-        catalog.forEachRow { row in
+        forEachRow { row in
             guard row.stage == .adopting || row.stage == .established else { return }
             for replica in row.replicas where replica.role == .member || replica.role == .excluded {
                 records[replica.directory]?.volumes.append(

@@ -1,34 +1,34 @@
 import Allocation
-import Cluster
+package import Cluster
 import Model
-import ReplicaControl
+package import ReplicaControl
 import Synchronization
 
 /// The start time and total work of a drain, against which its progress is measured.
 ///
 /// The totals are the largest numbers of remaining volumes and bytes that this leader has seen.
-struct DrainProgress: Sendable {
+package struct DrainProgress: Sendable {
     /// The start time in Unix seconds.
-    let since: UInt64
-    let start: Duration
-    var volumes = 0
-    var bytes: UInt64 = 0
+    package let since: UInt64
+    package let start: Duration
+    package internal(set) var volumes = 0
+    package internal(set) var bytes: UInt64 = 0
 
     init(_ conditions: Conditions) { (since, start) = (conditions.wallSeconds, conditions.now) }
 }
 
 /// The status of a drain, as reported to operators.
-struct DrainReport: Sendable {
-    var drain: DrainHealth
-    var progress: DrainProgress
-    var state = DrainState.running
+package struct DrainReport: Sendable {
+    package internal(set) var drain: DrainHealth
+    package internal(set) var progress: DrainProgress
+    package internal(set) var state = DrainState.running
     /// The average transfer rate in bytes per second.
-    var rate: UInt64 = 0
+    package internal(set) var rate: UInt64 = 0
     /// Notes from the drain's move jobs, for example that a replica leaves its data center.
-    var remarks: [String] = []
+    package internal(set) var remarks: [String] = []
 
     /// The estimated remaining time at the average rate.
-    var secondsLeft: UInt64? {
+    package var secondsLeft: UInt64? {
         state == .running && rate > 0 && !drain.volumes.isEmpty ? drain.bytes / rate : nil
     }
 
@@ -75,7 +75,7 @@ struct DrainReport: Sendable {
 
 extension DrainHealth {
     /// The path of the drained directory; empty if the whole server is drained.
-    var path: String { directory?.path ?? "" }
+    package var path: String { directory?.path ?? "" }
 
     fileprivate func covers(_ problem: DirectoryProblem) -> Bool {
         directory == nil || problem.directory == path
@@ -85,7 +85,7 @@ extension DrainHealth {
     /// `node`.
     ///
     /// An empty `directory` means the whole server.
-    func isNamed(_ node: String, _ directory: String) -> Bool {
+    package func isNamed(_ node: String, _ directory: String) -> Bool {
         (url == node || serverID == node)
             && path.withoutTrailingSlash == directory.withoutTrailingSlash
     }
@@ -154,7 +154,7 @@ extension Topology {
     }
 
     /// Returns whether the catalog records a directory at this path that no connected server has.
-    func remembersLostDirectory(_ path: String, at url: String) -> Bool {
+    package func remembersLostDirectory(_ path: String, at url: String) -> Bool {
         catalog.directories.values.contains {
             $0.url == url && $0.path == path && server(holding: $0.id) == nil
         }
@@ -163,7 +163,7 @@ extension Topology {
 
 extension MasterCore {
     /// Returns all drains, except those whose server or directory was emptied and then removed.
-    func drainReports(_ view: LeaderView) -> [DrainReport] {
+    package func drainReports(_ view: LeaderView) -> [DrainReport] {
         let drains = DrainHealth.all(view.topology, view.scheduler, view.conditions)
             .filter { $0.server != nil || !$0.isSafeToRemove }
         let sizes = drains.map { ($0.keys[0], $0.volumes.count, $0.bytes) }
@@ -201,7 +201,7 @@ extension MasterCore {
     }
 
     /// Begins to drain the directory `path` of a server, or the whole server if `path` is empty.
-    func startDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
+    package func startDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
         // Check for an existing drain first, because its server may be disconnected.
         if let known = drainReports(view).first(where: { $0.drain.isNamed(node, path) }) {
@@ -250,7 +250,7 @@ extension MasterCore {
     }
 
     /// Cancels the drain of a server or directory, even if the server is disconnected.
-    func stopDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
+    package func stopDrain(_ node: String, _ path: String) async throws(Refusal) -> DrainReport {
         let view = try requireLeader()
         let url = view.topology.server(named: node)?.url ?? node
         let places = DrainHealth.places(view.topology)

@@ -76,7 +76,7 @@ public struct MasterConfiguration: Sendable {
     /// The last timeout is long enough for a slow disk.
     var allocationTimeouts: [Duration] = [.seconds(5), .seconds(5), .seconds(60)]
     /// The limits on the readers of long listings.
-    var listingLimits = ListingLimits()
+    package internal(set) var listingLimits = ListingLimits()
     /// The access control settings.
     public var access = AccessControl()
     /// Whether HTTP serves only status pages and health checks.

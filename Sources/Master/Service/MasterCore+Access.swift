@@ -1,6 +1,6 @@
-import Access
+package import Access
 import Allocation
-import Pages
+package import Pages
 import RPC
 import Raft
 
@@ -11,7 +11,7 @@ import Raft
 /// for these calls. Other clusters allow the calls and report the unauthorized callers.
 extension MasterCore {
     /// The policy in effect.
-    var policy: AccessPolicy { configuration.access.policy }
+    package var policy: AccessPolicy { configuration.access.policy }
 
     /// Returns the error for an unauthorized gRPC call, or `nil` if the call may proceed.
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
@@ -58,7 +58,7 @@ extension MasterCore {
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
     /// The health issue that lists recent unauthorized callers, if there were any.
-    var accessIssues: [HealthIssue] {
+    package var accessIssues: [HealthIssue] {
         let policy = policy
         return unlistedCallers.healthIssues(policy, areRefused: isEnforced(policy) != false)
     }

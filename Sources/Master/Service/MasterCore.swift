@@ -1,33 +1,33 @@
 import Access
 import Allocation
-import Log
-import Model
-import Pages
-import Platform
+package import Log
+package import Model
+package import Pages
+package import Platform
 import Raft
 import Sockets
 import Synchronization
 
 /// The master's state and logic, which the HTTP and gRPC handlers share.
-final class MasterCore: Sendable {
-    let configuration: MasterConfiguration
+package final class MasterCore: Sendable {
+    package let configuration: MasterConfiguration
     let consensus: any Consensus
-    let logger: Logger
+    package let logger: Logger
     /// Whether this master took over the directory of a SeaweedFS master.
     let isSuccessor: Bool
     /// The recent log messages, for the status page.
-    let events: EventLog
-    let counters = MasterCounters()
+    package let events: EventLog
+    package let counters = MasterCounters()
     let shared: SharedState
     /// Whether this master is the leader; atomic because every request reads it.
     let leading = Atomic(false)
-    let masters: MasterGroup
+    package let masters: MasterGroup
     let streams = StreamCounter()
     let httpListings = ListingSlots()
     let rpcListings = ListingSlots()
     /// Notified when a heartbeat has been applied, and when a leader term ends.
     let heartbeatApplied = Broadcast()
-    let volumeCreator: VolumeCreator
+    package let volumeCreator: VolumeCreator
     let growth: GrowthCoordinator
     let intake = IntakeQueue()
     /// The thread for blocking file reads.
@@ -36,7 +36,7 @@ final class MasterCore: Sendable {
     ///
     /// They are reported as a health issue.
     let unlistedCallers = UnlistedCallers()
-    let followers = FollowerPoll()
+    package let followers = FollowerPoll()
     /// The number of heartbeats and of searches for the leader that have reached this master.
     let serverContacts = Atomic<UInt64>(0)
     /// What is wrong with this master's directory, as of the last check.
@@ -79,14 +79,14 @@ final class MasterCore: Sendable {
     }
 
     // Shorthands for the most used properties of `masters`.
-    var topologyID: String { masters.topologyID }
-    var leader: PeerAddress? { masters.leader }
-    var whyNotLeader: String { masters.whyNotLeader }
-    var ownAddress: PeerAddress { masters.ownAddress }
-    var advertised: String { masters.advertised }
+    package var topologyID: String { masters.topologyID }
+    package var leader: PeerAddress? { masters.leader }
+    package var whyNotLeader: String { masters.whyNotLeader }
+    package var ownAddress: PeerAddress { masters.ownAddress }
+    package var advertised: String { masters.advertised }
 
     /// The owner of this master's trust in its clock.
-    var clock: TrustedClock { shared.withLock { $0.clock } }
+    package var clock: TrustedClock { shared.withLock { $0.clock } }
 
     /// A shorthand for ``SharedState/change(_:)``.
     func change<T>(_ body: (inout MasterShared) throws(Never) -> sending T) -> sending T {
@@ -94,12 +94,12 @@ final class MasterCore: Sendable {
     }
 
     /// A snapshot of the topology, so that long listings do not hold the lock.
-    var topology: Topology { shared.withLock { $0.topology } }
+    package var topology: Topology { shared.withLock { $0.topology } }
 
     /// Returns a snapshot of the topology, or throws unless this master leads.
     ///
     /// The check is part of the snapshot, because a deposed leader's topology is empty.
-    func leaderTopology() throws(ProposalError) -> Topology {
+    package func leaderTopology() throws(ProposalError) -> Topology {
         let snapshot: Topology? = shared.withLock { $0.leader?.term == nil ? nil : $0.topology }
         guard let snapshot else { throw .notLeader(cause: whyNotLeader) }
         return snapshot

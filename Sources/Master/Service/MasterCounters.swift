@@ -1,7 +1,7 @@
-import Metrics
+package import Metrics
 
 /// The master's event counters, which are not reset when leadership changes.
-struct MasterCounters: Sendable {
+package struct MasterCounters: Sendable {
     /// Leader changes, labelled with the new leader's address.
     let leaderChanges = EventCounter("type")
     let heartbeats = EventCounter("type", starting: ["total"], ["error"])
@@ -21,7 +21,7 @@ struct MasterCounters: Sendable {
         for (kind, applies) in kinds where applies { heartbeats.add(kind) }
     }
 
-    func write(overflows: EventCounter, to text: inout MetricsText) {
+    package func write(overflows: EventCounter, to text: inout MetricsText) {
         let counters = [
             ("leader_changes", "Changes of the leader, by its address.", leaderChanges),
             ("received_heartbeats", "Heartbeats, by what they carried.", heartbeats),

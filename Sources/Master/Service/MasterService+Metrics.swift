@@ -1,42 +1,45 @@
 import Allocation
 import Cluster
-public import Metrics
+package import Metrics
 import Model
 import Pages
 import Platform
 import Raft
-internal import ReplicaControl
+import ReplicaControl
 import Synchronization
 
-extension MasterService {
+/// The Prometheus metrics of a master.
+package struct MasterMetrics: Sendable {
+    private let core: MasterCore
+
+    package init(_ service: MasterService) { core = service.core }
+
     /// Writes the master's metrics, under the names that SeaweedFS dashboards expect.
     ///
     /// Only the leader exports volume and server metrics, so a sum over all masters counts them
     /// once.
-    public func write(to text: inout MetricsText) async {
-        text = await ListingExecutor.run { [core, text] in
+    package func write(to text: inout MetricsText) async {
+        text = await ListingExecutor.run { [text] in
             var text = text
-            core.write(to: &text)
+            collect(into: &text)
             return text
         }
     }
-}
 
-extension MasterCore {
-    func write(to text: inout MetricsText) {
-        let isLeading = isLeading
+    private func collect(into text: inout MetricsText) {
+        let isLeading = core.isLeading
         text.gauge("SeaweedFS_master_is_leader", "1 if this master is the leader, otherwise 0.") {
             $0.add(isLeading ? 1 : 0)
         }
         text.histogram(
             "weed_raft_commit_seconds", "Time to commit a Raft proposal."
-        ) { $0.add(consensus.commitTimes) }
-        MasterCore.write(consensus.raftStatus.timing, to: &text)
-        counters.write(overflows: shared.withLock { $0.watchers.overflows }, to: &text)
+        ) { $0.add(core.commitTimes) }
+        Self.write(core.raftStatus.timing, to: &text)
+        core.counters.write(overflows: core.watcherOverflows, to: &text)
         guard isLeading else { return }
         var short: [LayoutKey: Int] = [:]
         var misplaced: [VolumeRow] = []
-        let cluster = clusterView { volume in
+        let cluster = ClusterView.of(core) { volume in
             if volume.has(.misplaced), misplaced.count < EventCounter.limit {
                 misplaced.append(volume.set.row)
             }
@@ -56,15 +59,15 @@ extension MasterCore {
         ) {
             for row in misplaced { $0.add(["collection": row.collection, "id": "\(row.id)"], 1) }
         }
-        MasterCore.write(leader.view.topology, short: short, to: &text)
-        MasterCore.write(leader, to: &text)
-        ClusterClocks(leader.view.topology, followers: followers.reports).write(to: &text)
-        MasterCore.write(leader.view.scheduler, to: &text)
+        Self.write(leader.view.topology, short: short, to: &text)
+        Self.write(leader, to: &text)
+        ClusterClocks(leader.view.topology, followers: core.followers.reports).write(to: &text)
+        Self.write(leader.view.scheduler, to: &text)
         RuleSurvey(leader.view).write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {
-            $0.add(healthIssues(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
+            $0.add(HealthIssues(core: core).all(cluster).allSatisfy { $0.effect == .note } ? 1 : 0)
         }
     }
 

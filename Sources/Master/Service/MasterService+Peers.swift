@@ -10,8 +10,3 @@ extension MasterService {
         core.consensus.onDeparture(body)
     }
 }
-
-extension MasterCore {
-    /// The problems detected between this master and its peers.
-    var peerIssues: [PeerIssue] { consensus.peerIssues }
-}

@@ -1,14 +1,14 @@
 import Allocation
 import HTTPClient
 import HTTPServer
-public import Log
+package import Log
 import Model
 import Pages
 import Platform
 import Raft
 import RaftLog
 import RaftNode
-public import Sockets
+package import Sockets
 import Synchronization
 import ReplicaControl
 
@@ -21,7 +21,7 @@ public final class MasterService: Sendable {
     /// The maximum extra time for a leadership transfer on slow disks and networks.
     private static let slowHandOverTime = Duration.seconds(8)
 
-    let core: MasterCore
+    package let core: MasterCore
     private let server: HTTPServer
     private let clients: MasterClients
     private let remote: (any RPCEndpoint)?
@@ -45,16 +45,20 @@ public final class MasterService: Sendable {
     ///
     /// - Throws: ``MasterError`` if the directory is in use or cannot be created or read, or the
     ///   error from binding the port.
-    public static func start(
-        _ configuration: MasterConfiguration, loops: Loops, logger: Logger,
+    package static func start(
+        _ configuration: MasterConfiguration, admin: any MasterAdminHandler.Type, loops: Loops,
+        logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void = { _, _ in }
     ) async throws -> MasterService {
-        try await start(configuration, loops: loops, logger: logger, ended: ended) { _, _ in nil }
+        try await start(configuration, admin: admin, loops: loops, logger: logger, ended: ended) {
+            _, _ in nil
+        }
     }
 
     /// Starts a master; `startRemote` receives the bound HTTP port and may start a gRPC server.
     static func start(
-        _ configuration: MasterConfiguration, loops: Loops, logger: Logger,
+        _ configuration: MasterConfiguration, admin: any MasterAdminHandler.Type, loops: Loops,
+        logger: Logger,
         ended: @escaping @Sendable (Int32, String) -> Void,
         remote startRemote: (MasterCore, Int) async throws -> (any RPCEndpoint)?
     ) async throws -> MasterService {
@@ -81,7 +85,7 @@ public final class MasterService: Sendable {
                     node.accept($0, firstBytes: $1)
                 }, tls: .masterHTTP, identity: core.masters.identity,
                 accessLog: configuration.accessLog,
-                handler: MasterHandler(core: core, clients: clients))
+                handler: MasterHandler(core: core, clients: clients, admin: admin))
             server = bound
             let remote = try await startRemote(core, bound.port)
             core.bound(port: bound.port, grpcPort: remote?.port ?? configuration.grpcPort)

@@ -1,19 +1,19 @@
-import Allocation
-import Model
+package import Allocation
+package import Model
 
 /// A collection's live bytes, with the rule that applies to it.
-struct CollectionState {
+package struct CollectionState {
     /// The live bytes of the connected volumes, each counted once.
-    var bytes: UInt64 = 0
-    var rule: CollectionRule?
+    package internal(set) var bytes: UInt64 = 0
+    package internal(set) var rule: CollectionRule?
 
     /// The bytes left until the quota is reached; `nil` without a quota.
     var bytesLeft: UInt64? { rule?.quotaBytes.map { $0 - min($0, bytes) } }
-    var isOverQuota: Bool { bytesLeft == 0 }
+    package var isOverQuota: Bool { bytesLeft == 0 }
 }
 
 /// Keeps the ``CollectionState`` of each collection with volumes, so that an assign needs one lookup.
-struct Collections {
+package struct Collections {
     private struct Entry {
         var volumes = 0
         var state = CollectionState()
@@ -60,7 +60,7 @@ struct Collections {
     }
 
     /// Returns the collections whose uploads are diverted, or recently were.
-    func divertedCollections(now: UInt64) -> [ExactName] {
+    package func divertedCollections(now: UInt64) -> [ExactName] {
         diverted.union(recentlyDiverted.subjects(now: now)).sorted()
     }
 
@@ -109,7 +109,7 @@ struct Collections {
     }
 
     /// Returns the selected collections that have volumes, sorted by name.
-    func all(_ rules: RuleTable, where isSelected: (String) -> Bool = { _ in true })
+    package func all(_ rules: RuleTable, where isSelected: (String) -> Bool = { _ in true })
         -> [(name: String, state: CollectionState)]
     {
         entries.filter { isSelected($0.key.text) }.sorted { $0.key < $1.key }.map {

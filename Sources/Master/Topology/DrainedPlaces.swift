@@ -59,7 +59,7 @@ extension ServerNode {
     ///
     /// The leader cannot choose the directory of a new volume. A drain of one directory therefore
     /// blocks the whole server until the server confirms that it creates no volumes there.
-    var isDrained: Bool {
+    package var isDrained: Bool {
         guard !drains.isEmpty else { return false }
         return drains.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
             || closed == directories

@@ -1,12 +1,12 @@
 import Cluster
-import Model
-internal import ReplicaControl
+package import Model
+package import ReplicaControl
 
 /// What listings and status need of an encoded volume, kept so that they need not visit its shards.
-struct EncodedVolume {
-    let ratio: ShardRatio
+package struct EncodedVolume {
+    package let ratio: ShardRatio
     /// The configured number of thin replicas.
-    let members: Int
-    let protection: Protection
-    let hasGivenUpHost: Bool
+    package let members: Int
+    package let protection: Protection
+    package let hasGivenUpHost: Bool
 }

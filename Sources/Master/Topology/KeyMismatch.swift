@@ -8,11 +8,11 @@ import ReplicaControl
 /// reports the mark of its signing key, followed by the marks of the keys that it accepts. A
 /// mismatch is therefore found before a write fails, even in compatibility mode, where volume
 /// servers do not test each other's tokens.
-enum KeyMismatch {
+package enum KeyMismatch {
     /// Returns one message for each server that would reject write tokens.
     ///
     /// `leaderHash` is the mark of the leader's signing key, or 0 if the leader has no key.
-    static func ofWrites(in topology: Topology, leaderHash: UInt32) -> [String] {
+    package static func ofWrites(in topology: Topology, leaderHash: UInt32) -> [String] {
         let servers = topology.sortedServers.filter { !$0.keyHashes.write.isEmpty }
         let signers = Dictionary(grouping: servers) { $0.keyHashes.write[0] }
         return servers.filter { $0.keyHashes.write.count > 1 }.compactMap { server in
@@ -33,7 +33,7 @@ enum KeyMismatch {
     /// Returns one message for each server that would reject the leader's read tokens.
     ///
     /// A leader without a key is no fault, because applications may sign these tokens themselves.
-    static func ofReads(in topology: Topology, leaderHash: UInt32) -> [String] {
+    package static func ofReads(in topology: Topology, leaderHash: UInt32) -> [String] {
         guard leaderHash != 0 else { return [] }
         return topology.sortedServers.filter {
             let accepted = $0.keyHashes.read.dropFirst()

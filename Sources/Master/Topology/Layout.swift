@@ -1,5 +1,5 @@
 import Cluster
-import Model
+package import Model
 import Platform
 import ReplicaControl
 
@@ -44,7 +44,7 @@ final class AssignTarget: Sendable {
 }
 
 /// A layout's entry for a volume that accepts new files.
-struct WritableSlot {
+package struct WritableSlot {
     let volume: VolumeID
     /// Whether the volume needs a successor, because it is nearly full or was reopened.
     var isCrowded: Bool
@@ -77,10 +77,10 @@ struct AssignRun {
 ///
 /// An assign picks one of the writable volumes. When few of them have room, the leader creates a
 /// batch of new ones, which is called a growth.
-struct Layout {
-    let key: LayoutKey
+package struct Layout {
+    package let key: LayoutKey
     /// The writable volumes, unordered.
-    private(set) var slots = PagedArray<WritableSlot>()
+    package private(set) var slots = PagedArray<WritableSlot>()
     /// Maps every volume to its index in `slots`, or to -1 if it is not writable.
     private var positions = VolumeTable<Int32>()
     /// The volumes that the next files go to, with at most one run for each constraint.
@@ -90,7 +90,7 @@ struct Layout {
     /// The most recently reported average file size, used as the estimate for empty volumes.
     private var averageFile = Layout.assumedFileBytes
     /// The number of writable volumes that are nearly full.
-    private(set) var crowded = 0
+    package private(set) var crowded = 0
     /// Whether a file was assigned while the layout ``isShortOfVolumes``.
     private(set) var wasUsedInShortage = false
     /// The highest value that ``roomy`` has reached, capped at the default number of volumes per
@@ -128,16 +128,16 @@ struct Layout {
     mutating func endShortage() { (shortageStart, wasUsedInShortage) = (nil, false) }
 
     /// The ids of the writable volumes, ascending.
-    var writables: [VolumeID] { slots.map(\.volume).sorted() }
+    package var writables: [VolumeID] { slots.map(\.volume).sorted() }
 
     /// Every volume of the layout, writable or not, ascending.
-    var volumes: [VolumeID] { positions.keys }
+    package var volumes: [VolumeID] { positions.keys }
 
-    var volumeCount: Int { positions.count }
+    package var volumeCount: Int { positions.count }
 
     func contains(_ volume: VolumeID) -> Bool { positions[volume] != nil }
 
-    func isWritable(_ volume: VolumeID) -> Bool { position(of: volume) != nil }
+    package func isWritable(_ volume: VolumeID) -> Bool { position(of: volume) != nil }
 
     /// Returns a volume's index in ``slots``; `nil` if it is not writable.
     func position(of volume: VolumeID) -> Int? {

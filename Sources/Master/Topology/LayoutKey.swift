@@ -1,14 +1,14 @@
-import Model
+package import Model
 
 /// The settings that make volumes interchangeable for an assign.
-struct LayoutKey: Sendable, Hashable {
-    var collection: String
-    var replication: ReplicaPlacement
-    var ttl: TimeToLive
+package struct LayoutKey: Sendable, Hashable {
+    package internal(set) var collection: String
+    package var replication: ReplicaPlacement
+    package internal(set) var ttl: TimeToLive
     /// The canonical disk type; empty for `hdd`.
-    var diskType: String
+    package internal(set) var diskType: String
 
-    init(
+    package init(
         collection: String = "", replication: ReplicaPlacement = .single, ttl: TimeToLive = .none,
         diskType: String = ""
     ) {
@@ -18,13 +18,13 @@ struct LayoutKey: Sendable, Hashable {
         self.diskType = LayoutKey.canonical(diskType)
     }
 
-    init(_ volume: VolumeInfo) {
+    package init(_ volume: VolumeInfo) {
         self.init(
             collection: volume.collection, replication: volume.replication, ttl: volume.ttl,
             diskType: volume.diskType)
     }
 
-    static func == (left: Self, right: Self) -> Bool {
+    package static func == (left: Self, right: Self) -> Bool {
         left.replication == right.replication && left.ttl == right.ttl
             && left.diskType == right.diskType
             && (left.collection.isEmpty
@@ -32,12 +32,12 @@ struct LayoutKey: Sendable, Hashable {
     }
 
     /// Normalizes a disk type for comparison: case is ignored, and `hdd` becomes the empty string.
-    static func canonical(_ diskType: String) -> String {
+    package static func canonical(_ diskType: String) -> String {
         diskType.isEmpty ? diskType : DiskTypeName.inner(diskType)
     }
 
     /// Returns whether `self` precedes `other` in listings.
-    func isBefore(_ other: LayoutKey) -> Bool {
+    package func isBefore(_ other: LayoutKey) -> Bool {
         if !collection.isExactly(other.collection) {
             return ExactName(collection) < ExactName(other.collection)
         }
@@ -51,14 +51,14 @@ struct LayoutKey: Sendable, Hashable {
 
 extension LayoutKey: CustomStringConvertible {
     /// The form used in error messages.
-    var description: String {
+    package var description: String {
         "{collection:\(collection) replication:\(replication) ttl:\(ttl) "
             + "disk:\(DiskTypeName.shown(diskType))}"
     }
 }
 
 /// Restricts where a new file or volume may go; an empty field matches any server.
-struct PlacementConstraint: Sendable, Hashable {
+package struct PlacementConstraint: Sendable, Hashable {
     var dataCenter = ""
     var rack = ""
     /// `host:port` or the id of a volume server.

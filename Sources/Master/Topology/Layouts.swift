@@ -3,18 +3,18 @@ import Model
 /// Every ``Layout`` (a group of volumes with equal settings), addressed by index.
 ///
 /// The index of a layout is reused once the layout has no volumes.
-struct Layouts: RandomAccessCollection, MutableCollection {
+package struct Layouts: RandomAccessCollection, MutableCollection {
     private var all: [Layout] = []
     private var indexes: [LayoutKey: Int] = [:]
     /// Caches the last result of ``find(_:)``, since most assigns use the same layout.
     private var lastUsed: Int?
     private var unused: [Int] = []
 
-    var startIndex: Int { 0 }
-    var endIndex: Int { all.count }
+    package var startIndex: Int { 0 }
+    package var endIndex: Int { all.count }
 
     // The accessors yield in place: copying a layout costs as much as the rest of an assign.
-    subscript(index: Int) -> Layout {
+    package subscript(index: Int) -> Layout {
         _read { yield all[index] }
         _modify { yield &all[index] }
     }

@@ -1,16 +1,16 @@
 /// An array stored in pages, so that growth and copy-on-write never copy all elements.
-struct PagedArray<Element>: RandomAccessCollection, MutableCollection {
+package struct PagedArray<Element>: RandomAccessCollection, MutableCollection {
     private let pageBits: Int
     private var pages: [[Element]] = []
-    private(set) var endIndex = 0
+    package private(set) var endIndex = 0
 
     /// Creates an empty array; `pageBits` is the base-2 logarithm of the elements per page.
     init(pageBits: Int = 8) { self.pageBits = pageBits }
 
-    var startIndex: Int { 0 }
+    package var startIndex: Int { 0 }
     private var mask: Int { (1 &<< pageBits) &- 1 }
 
-    subscript(index: Int) -> Element {
+    package subscript(index: Int) -> Element {
         _read { yield pages[index &>> pageBits][index & mask] }
         _modify {
             let (page, offset) = (index &>> pageBits, index & mask)

@@ -1,15 +1,15 @@
-import Cluster
+package import Cluster
 
 /// A replication failure between two connected servers; the leader cannot tell which is at fault.
-struct PeerFailure {
-    let server: ConnectedServer
-    let peer: ConnectedServer
-    let reason: String
+package struct PeerFailure {
+    package let server: ConnectedServer
+    package let peer: ConnectedServer
+    package let reason: String
 
     /// Returns the failures in which both servers are responsive.
     ///
     /// An unresponsive server is reported as a health issue of its own.
-    static func all(in topology: Topology) -> [PeerFailure] {
+    package static func all(in topology: Topology) -> [PeerFailure] {
         topology.connectedServers.filter { !$0.isSilent }.flatMap { server in
             server.peerFailures.sorted { $0.key < $1.key }.compactMap { url, reason in
                 guard let peer = topology.server(at: url)?.facts, !peer.isSilent else { return nil }

@@ -1,16 +1,16 @@
-import Model
-import ReplicaControl
+package import Model
+package import ReplicaControl
 
 /// A replica as its server last reported it.
-struct ReportedReplica: Equatable {
-    var info: VolumeInfo
-    var status: ReplicaStatus?
+package struct ReportedReplica: Equatable {
+    package internal(set) var info: VolumeInfo
+    package internal(set) var status: ReplicaStatus?
     /// Whether the replica appeared while its server was connected and is not yet a member.
     var isNew = false
     /// Whether the replica is read-only solely because an operator or a tool marked it so.
     var isMarked = false
 
-    var isThin: Bool { status?.base != nil }
+    package var isThin: Bool { status?.base != nil }
     /// The bytes that the replica takes on its own server.
     var localSize: UInt64 { isThin ? status?.localSize ?? 0 : info.size }
 

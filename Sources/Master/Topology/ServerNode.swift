@@ -1,17 +1,17 @@
 import Allocation
-import Cluster
-import Model
-import ReplicaControl
+package import Cluster
+package import Model
+package import ReplicaControl
 
 /// The leader's view of a connected volume server, built from its heartbeats.
-struct ServerNode: ProtocolPeer {
-    let key: ServerKey
+package struct ServerNode: ProtocolPeer {
+    package let key: ServerKey
     let id: String
-    private(set) var url: String
-    private(set) var publicURL: String
+    package private(set) var url: String
+    package private(set) var publicURL: String
     private(set) var grpcPort: Int
-    private(set) var dataCenter: String
-    private(set) var rack: String
+    package private(set) var dataCenter: String
+    package private(set) var rack: String
     private var hostID = ""
     /// The persistent ids of the usable data directories.
     private(set) var directories: Set<String> = []
@@ -28,8 +28,8 @@ struct ServerNode: ProtocolPeer {
     /// Whether the first volume list is still being applied, so that more volumes may appear.
     var isLoading = false
     /// Whether the server is shutting down; it then reports no volumes.
-    private(set) var isLeaving = false
-    private(set) var level = ProtocolLevel.basic
+    package private(set) var isLeaving = false
+    package private(set) var level = ProtocolLevel.basic
     /// Seconds since its last heartbeat.
     var silentSeconds = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
@@ -43,47 +43,47 @@ struct ServerNode: ProtocolPeer {
     /// The catalog's id for each directory in ``disks``.
     private var diskIDs: [DirectoryID?] = []
     /// Why the server does not serve certain volumes that it has or had.
-    private(set) var absences: [VolumeID: Absence] = [:]
+    package private(set) var absences: [VolumeID: Absence] = [:]
     private var absenceDigest: UInt64 = 0
     /// The volumes that the server stopped listing without a reason; see ``Absence/removed``.
     var removed: Set<VolumeID> = []
     /// The number of slots, each of which holds one volume, by disk type.
-    private(set) var maxVolumes: [String: Int] = [:]
+    package private(set) var maxVolumes: [String: Int] = [:]
     /// The maximum number of volumes per directory, by ``VolumeInfo/diskID``.
     private(set) var directorySlots: [UInt32: DirectorySlots] = [:]
     private var rooms: [UInt32: DirectoryRoom] = [:]
     /// The slots and bytes that replicas take in each directory.
     private var directoryUsage: [UInt32: (slots: Int, bytes: UInt64)] = [:]
     /// The total and free space, by disk type.
-    private(set) var diskSpace: [String: DiskSpace] = [:]
+    package private(set) var diskSpace: [String: DiskSpace] = [:]
     /// The number of slots reserved for volumes being created, by disk type.
     private(set) var pending: [String: Int] = [:]
     /// The number of volumes, by disk type.
-    private(set) var used: [String: Int] = [:]
+    package private(set) var used: [String: Int] = [:]
     /// The number of thin replicas among ``used``, which take no slot.
     private var thin: [String: Int] = [:]
     /// The total size of the replicas' own files, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
-    private(set) var volumes = ServerReplicas()
-    var shards = ShardTotals()
-    var unconvertedShards = UnconvertedShards()
+    package private(set) var volumes = ServerReplicas()
+    package internal(set) var shards = ShardTotals()
+    package internal(set) var unconvertedShards = UnconvertedShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
-    var duplicateVolumes: [VolumeID: [UInt32]] = [:]
+    package internal(set) var duplicateVolumes: [VolumeID: [UInt32]] = [:]
     /// The problems that the server reports for its directories.
-    private(set) var problems: [DirectoryProblem] = []
+    package private(set) var problems: [DirectoryProblem] = []
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
     private(set) var keyHashes = KeyHashes()
     /// Whether the server's last reload of its security settings failed.
-    private(set) var hasFailedReload = false
+    package private(set) var hasFailedReload = false
     private(set) var clock = ClockStatus()
     /// See ``ServerReport/savedRecords``.
-    private(set) var savedRecords: [String: VolumeID] = [:]
+    package private(set) var savedRecords: [String: VolumeID] = [:]
     /// Whether an operator has closed the server to new volumes.
-    private(set) var isInMaintenance = false
+    package private(set) var isInMaintenance = false
     /// Whether the server has reported this cluster's id as its own.
     private(set) var isKnown = false
-    var link: ServerLink
+    package internal(set) var link: ServerLink
     /// The server's addresses for assign responses.
     private(set) var target: AssignTarget
     /// The time until which placement avoids the server, because it failed to create a volume.
@@ -119,9 +119,9 @@ struct ServerNode: ProtocolPeer {
         target = AssignTarget(server: key, url: identity.url, publicURL: identity.publicURL)
     }
 
-    var peer: any VolumeServerPeer { link.peer }
+    package var peer: any VolumeServerPeer { link.peer }
 
-    var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
+    package var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
 
     /// The names under which the catalog knows the server's directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
@@ -237,7 +237,7 @@ struct ServerNode: ProtocolPeer {
     // MARK: Slots
 
     /// Returns the number of free slots after reservations; never negative.
-    func free(_ diskType: String) -> Int {
+    package func free(_ diskType: String) -> Int {
         if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         if shards.count >= ServerNode.shardPlacementLimit { return 0 }
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
@@ -246,12 +246,12 @@ struct ServerNode: ProtocolPeer {
     }
 
     /// Returns the number of slots that full replicas and shards take.
-    func takenSlots(_ diskType: String) -> Int {
+    package func takenSlots(_ diskType: String) -> Int {
         (used[diskType] ?? 0) - (thin[diskType] ?? 0) + shardUsage(diskType).slots
             + unconvertedShards.slots(diskType)
     }
 
-    func shardUsage(_ diskType: String) -> (slots: Int, bytes: UInt64) {
+    package func shardUsage(_ diskType: String) -> (slots: Int, bytes: UInt64) {
         shards.usage { LayoutKey.canonical(directorySlots[$0]?.diskType ?? "") == diskType }
     }
 
@@ -281,7 +281,7 @@ struct ServerNode: ProtocolPeer {
     }
 
     /// The total and free slots over all disk types.
-    var slots: (max: Int, free: Int) {
+    package var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for (type, count) in maxVolumes {
             total.max += count
@@ -326,7 +326,7 @@ struct ServerNode: ProtocolPeer {
     }
 
     /// Describes the server's slot usage and any obstacles to new volumes, for error messages.
-    func whyFull(_ diskType: String) -> String {
+    package func whyFull(_ diskType: String) -> String {
         let shown = DiskTypeName.shown(diskType)
         guard let most = maxVolumes[diskType] else {
             return "\(url) has no \(shown) disk"

@@ -1,8 +1,8 @@
-import Model
+package import Model
 import ReplicaControl
 
 /// A compact table of one server's replicas, using about 120 bytes for each.
-struct ServerReplicas {
+package struct ServerReplicas {
     /// The field values that many replicas have in common, stored once and shared by reference.
     private final class Profile: Sendable {
         let replica: ReportedReplica
@@ -66,9 +66,9 @@ struct ServerReplicas {
     /// The wrapping sum of the replicas' hashes, with which the leader verifies delta heartbeats.
     private(set) var digest: UInt64 = 0
 
-    var count: Int { rows.count }
-    var keys: [VolumeID] { rows.map(\.id) }
-    var values: some RandomAccessCollection<ReportedReplica> {
+    package var count: Int { rows.count }
+    package var keys: [VolumeID] { rows.map(\.id) }
+    package var values: some RandomAccessCollection<ReportedReplica> {
         rows.indices.lazy.map { rows[$0].replica }
     }
 
@@ -78,7 +78,9 @@ struct ServerReplicas {
         rows.indices.randomElement(using: &random).map { rows[$0].id }
     }
 
-    subscript(id: VolumeID) -> ReportedReplica? { positions[id].map { rows[Int($0)].replica } }
+    package subscript(id: VolumeID) -> ReportedReplica? {
+        positions[id].map { rows[Int($0)].replica }
+    }
 
     mutating func reserveCapacity(_ count: Int) {
         guard count > positions.capacity else { return }

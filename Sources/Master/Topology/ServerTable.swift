@@ -1,24 +1,24 @@
-import Cluster
+package import Cluster
 
 /// The connected servers, indexed by key and by address.
 ///
 /// Copying a ``ServerNode`` retains about thirty references. Code that runs per replica or per
 /// request therefore reads ``values`` in place, using ``index(forKey:)``.
-struct ServerTable {
+package struct ServerTable {
     /// The servers, unordered.
-    var values: [ServerNode] = []
+    package internal(set) var values: [ServerNode] = []
     private var indexes: [ServerKey: Int] = [:]
     private var addresses: [String: [ServerKey]] = [:]
 
-    var count: Int { values.count }
-    var isEmpty: Bool { values.isEmpty }
+    package var count: Int { values.count }
+    package var isEmpty: Bool { values.isEmpty }
 
     func index(forKey key: ServerKey) -> Int? { indexes[key] }
 
-    subscript(key: ServerKey) -> ServerNode? { indexes[key].map { values[$0] } }
+    package subscript(key: ServerKey) -> ServerNode? { indexes[key].map { values[$0] } }
 
     /// The keys of the servers at an address.
-    func keys(at url: String) -> [ServerKey] { addresses[url] ?? [] }
+    package func keys(at url: String) -> [ServerKey] { addresses[url] ?? [] }
 
     /// Moves a server from its `old` address to its current one in the address index, if they
     /// differ.
@@ -54,7 +54,7 @@ struct ServerTable {
 }
 
 /// The servers of one volume; up to three are stored inline, without an allocation.
-struct ServerList: RandomAccessCollection, Equatable, Sendable {
+package struct ServerList: RandomAccessCollection, Equatable, Sendable {
     private enum Storage: Equatable {
         /// Each field holds a key plus one, or zero if unused.
         case few(UInt32, UInt32, UInt32)
@@ -63,7 +63,7 @@ struct ServerList: RandomAccessCollection, Equatable, Sendable {
 
     private let storage: Storage
 
-    init(_ keys: [ServerKey] = []) {
+    package init(_ keys: [ServerKey] = []) {
         guard keys.count <= 3, keys.allSatisfy({ (0..<Int(UInt32.max)).contains($0) }) else {
             storage = .many(keys)
             return
@@ -72,9 +72,9 @@ struct ServerList: RandomAccessCollection, Equatable, Sendable {
         storage = .few(field(0), field(1), field(2))
     }
 
-    var startIndex: Int { 0 }
+    package var startIndex: Int { 0 }
 
-    var endIndex: Int {
+    package var endIndex: Int {
         switch storage {
         case .few(let first, let second, let third):
             third > 0 ? 3 : second > 0 ? 2 : first > 0 ? 1 : 0
@@ -82,7 +82,7 @@ struct ServerList: RandomAccessCollection, Equatable, Sendable {
         }
     }
 
-    subscript(index: Int) -> ServerKey {
+    package subscript(index: Int) -> ServerKey {
         switch storage {
         case .few(let first, let second, let third):
             Int(index == 0 ? first : index == 1 ? second : third) - 1

@@ -1,9 +1,9 @@
-import Cluster
-import Model
-import ReplicaControl
+package import Cluster
+package import Model
+package import ReplicaControl
 
 /// The reported shards of all servers, by volume.
-struct ShardIndex {
+package struct ShardIndex {
     /// A ``ShardStatus`` and its server, in 64 bytes.
     private struct Row: Sendable {
         let server: ServerKey
@@ -42,7 +42,7 @@ struct ShardIndex {
     /// A volume's shards by encoding, number and server.
     ///
     /// The shards of a disconnected server are included until ``prune(_:keeping:)``.
-    subscript(id: VolumeID) -> [(server: ServerKey, status: ShardStatus)] {
+    package subscript(id: VolumeID) -> [(server: ServerKey, status: ShardStatus)] {
         rows[id]?.map { ($0.server, $0.status(id)) } ?? []
     }
 
@@ -83,12 +83,12 @@ struct ShardIndex {
 }
 
 /// The sums over one server's shards.
-struct ShardTotals {
+package struct ShardTotals {
     /// The number of parts into which a volume slot is divided, since a shard takes a fraction.
     private static let slotParts = 1 << 24
 
     private(set) var volumes: Set<VolumeID> = []
-    private(set) var count = 0
+    package private(set) var count = 0
     /// The shards' share of ``ServerNode/digest``.
     private(set) var digest: UInt64 = 0
     private var directories: [UInt32: (parts: Int, bytes: UInt64)] = [:]

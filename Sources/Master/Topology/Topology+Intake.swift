@@ -66,14 +66,14 @@ extension Topology {
     }
 
     /// The servers with space but no slot, on the disk types for which no volume could be created.
-    var serversLackingSlots: [(server: ServerNode, diskType: String)] {
+    package var serversLackingSlots: [(server: ServerNode, diskType: String)] {
         Set(failedGrowths.subjects(now: now).map(\.diskType)).sorted().flatMap { type in
             sortedServers.filter { $0.lacksSlots(type) }.map { ($0, type) }
         }
     }
 
     /// The servers whose space cannot be used, because no other has room for a further replica.
-    var serversLackingPartners: [(server: ServerNode, diskType: String)] {
+    package var serversLackingPartners: [(server: ServerNode, diskType: String)] {
         var copies: [String: Int] = [:]
         for layout in failedGrowths.subjects(now: now) {
             copies[layout.diskType] = max(copies[layout.diskType] ?? 0, layout.replication.copies)

@@ -1,15 +1,15 @@
 import Allocation
 import Cluster
-import Model
+package import Model
 import ReplicaControl
 
 /// Queries for the locations of volumes, and for servers and their capacity.
 extension Topology {
     /// Each ``Layout`` (a group of volumes with equal settings) that has volumes, in display order.
-    var shownLayouts: [Layout] { layouts.shown }
+    package var shownLayouts: [Layout] { layouts.shown }
 
     /// Returns the reported state of a volume's replicas, ordered by server address.
-    func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
+    package func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
         replicaServers[entry.id]?.compactMap { key in
             servers.index(forKey: key).flatMap { servers.values[$0].volumes[entry.id]?.info }
         } ?? []
@@ -18,7 +18,7 @@ extension Topology {
     /// Returns the error for a volume that no server serves; `nil` if the volume does not exist.
     ///
     /// Responding "not found" for an existing volume would make clients treat its files as deleted.
-    func unavailability(of id: VolumeID, collection: String = "") -> String? {
+    package func unavailability(of id: VolumeID, collection: String = "") -> String? {
         let exists: Bool
         if let set = ReplicaSet(id, in: self) {
             exists =
@@ -102,13 +102,13 @@ extension Topology {
         return servers.values[index].target
     }
 
-    func server(at url: String) -> ServerNode? {
+    package func server(at url: String) -> ServerNode? {
         if let key = serverKey(url), let server = servers[key], server.url == url { return server }
         return servers.keys(at: url).first.flatMap { servers[$0] }
     }
 
     /// Finds a server by its address, public address or id.
-    func server(named name: String) -> ServerNode? {
+    package func server(named name: String) -> ServerNode? {
         let wanted = PlacementConstraint(node: name)
         return name.isEmpty
             ? nil : server(at: name) ?? servers.values.first { matches($0, wanted) }
@@ -142,7 +142,7 @@ extension Topology {
     }
 
     /// The cluster's capacity in replicas: the total, and the part that is still free.
-    var slots: (max: Int, free: Int) {
+    package var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)
         for server in servers.values {
             let slots = server.slots
@@ -158,14 +158,14 @@ extension Topology {
     }
 
     /// The servers, sorted by data center, rack and address.
-    var sortedServers: [ServerNode] {
+    package var sortedServers: [ServerNode] {
         servers.values.sorted {
             ($0.dataCenter, $0.rack, $0.url) < ($1.dataCenter, $1.rack, $1.url)
         }
     }
 
     /// The servers of every known rack, sorted as ``sortedServers``.
-    var serversByPlace: [(name: String, racks: [(name: String, servers: [ServerNode])])] {
+    package var serversByPlace: [(name: String, racks: [(name: String, servers: [ServerNode])])] {
         let groups = Dictionary(grouping: sortedServers) { [$0.dataCenter, $0.rack] }
         return racks.sorted { $0.key < $1.key }.map { center, names in
             (center, names.sorted().map { ($0, groups[[center, $0]] ?? []) })

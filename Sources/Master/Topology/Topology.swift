@@ -1,29 +1,29 @@
-import Allocation
-import Cluster
-import Model
-import ReplicaControl
+package import Allocation
+package import Cluster
+package import Model
+package import ReplicaControl
 
 /// The leader's view of the cluster: the reports of connected servers, and a copy of the catalog.
 ///
 /// The reports are soft state, which an election discards and heartbeats rebuild. The lock of
 /// ``SharedState`` protects the topology.
-struct Topology {
+package struct Topology {
     /// The size in bytes at which a volume stops accepting new files.
-    let volumeSizeLimit: UInt64
+    package let volumeSizeLimit: UInt64
     /// The largest volume id that Raft has committed; volumes with larger ids are not writable.
-    private(set) var acceptedVolumeID: VolumeID
+    package private(set) var acceptedVolumeID: VolumeID
     /// The catalog as committed through Raft.
     ///
     /// Until an upgrade enables the catalog in Raft, its rows exist only in this leader's memory.
-    var catalog = Catalog() { didSet { collections.forgetRules() } }
+    package internal(set) var catalog = Catalog() { didSet { collections.forgetRules() } }
     /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
-    var legacyMembership = LegacyMembership()
+    package internal(set) var legacyMembership = LegacyMembership()
     /// See ``ConsensusStatus/formatBlockers``.
-    var erasureBlocker: String?
+    package internal(set) var erasureBlocker: String?
 
-    private(set) var servers = ServerTable()
+    package private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.
-    private(set) var connectedServers: [ConnectedServer] = []
+    package private(set) var connectedServers: [ConnectedServer] = []
     /// The servers that report each volume, sorted by address.
     private(set) var replicaServers = VolumeTable<ServerList>()
     /// Reported volumes whose id is above ``acceptedVolumeID``.
@@ -34,11 +34,11 @@ struct Topology {
     private(set) var directoryOwners: [DirectoryID: ServerKey] = [:]
     private var serverKeys: [String: ServerKey] = [:]
     private var nextServerKey: ServerKey = 0
-    private(set) var shardIndex = ShardIndex()
+    package private(set) var shardIndex = ShardIndex()
     /// The total number of reported shards, without SeaweedFS's.
     private(set) var shardCount = 0
     /// The servers with shards in SeaweedFS's format, by volume.
-    var unconvertedServers: [VolumeID: Set<ServerKey>] = [:]
+    package internal(set) var unconvertedServers: [VolumeID: Set<ServerKey>] = [:]
     /// Every rack seen so far, by data center, so that a rack is still listed after its servers
     /// leave.
     private(set) var racks: [String: Set<String>] = [:]
@@ -46,13 +46,13 @@ struct Topology {
     /// The volumes that clients can use and that have an open replica.
     ///
     /// ``refresh(_:)`` recomputes a volume's entry from the heartbeats and the catalog.
-    var volumes = VolumeTable<VolumeEntry>()
+    package internal(set) var volumes = VolumeTable<VolumeEntry>()
     /// The erasure-coded ones among ``volumes``, with the number of members that each wants.
-    var encodedVolumes = VolumeTable<EncodedVolume>()
-    var layouts = Layouts()
-    var collections = Collections()
+    package internal(set) var encodedVolumes = VolumeTable<EncodedVolume>()
+    package internal(set) var layouts = Layouts()
+    package internal(set) var collections = Collections()
     /// The Unix second by which volumes age; see ``advance(to:)``.
-    var now: UInt64 = 0
+    package internal(set) var now: UInt64 = 0
     /// The layouts for which no volume could be created, so that status can look for the cause.
     var failedGrowths = RecentEvents<LayoutKey>()
     /// Whether ``collections`` has counted the servers that reported in the warm-up.
@@ -275,7 +275,7 @@ struct Topology {
 
     func serverKey(_ id: String) -> ServerKey? { serverKeys[id] }
 
-    func server(id: String) -> ServerNode? { serverKeys[id].flatMap { servers[$0] } }
+    package func server(id: String) -> ServerNode? { serverKeys[id].flatMap { servers[$0] } }
 
     /// Adds a server or updates its link, and returns its key.
     private mutating func register(_ identity: ServerIdentity, _ link: ServerLink) -> ServerKey {
@@ -356,27 +356,27 @@ struct Topology {
 }
 
 extension Topology: ClusterMap {
-    func server(_ key: ServerKey) -> ConnectedServer? {
+    package func server(_ key: ServerKey) -> ConnectedServer? {
         servers.index(forKey: key).flatMap { servers.values[$0].facts }
     }
 
-    func server(holding directory: DirectoryID) -> ConnectedServer? {
+    package func server(holding directory: DirectoryID) -> ConnectedServer? {
         directoryOwners[directory].flatMap { server($0) }
     }
 
-    func capacity(of server: ServerKey, diskType: String) -> Capacity {
+    package func capacity(of server: ServerKey, diskType: String) -> Capacity {
         servers.index(forKey: server).map { servers.values[$0].capacity(diskType) } ?? Capacity()
     }
 
-    func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
+    package func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
         servers.index(forKey: server).map { servers.values[$0].diskRooms(diskType) } ?? []
     }
 
-    func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
+    package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
         servers.index(forKey: server).flatMap { servers.values[$0].preferredVolumeSize(diskType) }
     }
 
-    func replicas(of id: VolumeID) -> [ObservedReplica] {
+    package func replicas(of id: VolumeID) -> [ObservedReplica] {
         guard let keys = replicaServers[id], !isEmptyBesideShards(id) else { return [] }
         var replicas: [ObservedReplica] = []
         replicas.reserveCapacity(keys.count)
@@ -389,32 +389,32 @@ extension Topology: ClusterMap {
         return replicas
     }
 
-    func volumes(on server: ServerKey) -> [VolumeID] {
+    package func volumes(on server: ServerKey) -> [VolumeID] {
         servers[server]?.volumes.keys.sorted() ?? []
     }
 
-    func shards(of id: VolumeID) -> [ObservedShard] {
+    package func shards(of id: VolumeID) -> [ObservedShard] {
         guard shardCount > 0 else { return [] }
         return shardIndex[id].compactMap { key, status in
             servers.index(forKey: key).flatMap { servers.values[$0].observed(status) }
         }
     }
 
-    func shardVolumes(on server: ServerKey) -> [VolumeID] {
+    package func shardVolumes(on server: ServerKey) -> [VolumeID] {
         servers[server]?.shards.volumes.sorted() ?? []
     }
 
-    func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
+    package func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
         guard let index = servers.index(forKey: server) else { return nil }
         if isEmptyBesideShards(id), servers.values[index].volumes.contains(id) { return .removed }
         return servers.values[index].absence(of: id)
     }
 
-    func isKnownHealthy(_ id: VolumeID) -> Bool {
+    package func isKnownHealthy(_ id: VolumeID) -> Bool {
         outdated.isEmpty && volumes[id]?.isHealthy == true
     }
 
-    var volumeIDs: [VolumeID] {
+    package var volumeIDs: [VolumeID] {
         // The lists are sorted, so one pass compares them. Ten million catalog lookups would take a second.
         let reported = [
             replicaServers.keys, shardIndex.volumeIDs, unconvertedServers.keys.sorted(),

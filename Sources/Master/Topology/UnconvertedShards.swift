@@ -1,6 +1,6 @@
-import Allocation
-import Cluster
-import Model
+package import Allocation
+package import Cluster
+package import Model
 import ReplicaControl
 
 /// SeaweedFS's shards of one volume in one directory, as a server lists them.
@@ -39,7 +39,7 @@ struct ShardInfo: Sendable, Hashable {
 }
 
 /// The shards in SeaweedFS's format that a server holds.
-struct UnconvertedShards: Sendable {
+package struct UnconvertedShards: Sendable {
     /// The most volumes that the catalog records per directory, whose row must fit a Raft entry.
     static let recordedLimit = 10_000
 
@@ -72,7 +72,7 @@ struct UnconvertedShards: Sendable {
     }
 
     /// The total number of shards.
-    var count: Int { volumes.values.reduce(0) { $0 + $1.nonzeroBitCount } }
+    package var count: Int { volumes.values.reduce(0) { $0 + $1.nonzeroBitCount } }
 
     /// Returns how many of the server's volume slots are used by the shards on a disk type.
     func slots(_ diskType: String) -> Int {
@@ -171,7 +171,7 @@ extension Topology {
         }
     }
 
-    func directoryRows(of server: ConnectedServer) -> [DirectoryRow] {
+    package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] {
         var rows = server.directories
         guard !unconvertedServers.isEmpty, let node = servers[server.key] else { return rows }
         for (disk, ids) in node.unconvertedShards.volumesByDisk.sorted(by: { $0.key < $1.key }) {
@@ -183,7 +183,7 @@ extension Topology {
         return rows
     }
 
-    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
+    package func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
         guard let keys = unconvertedServers[id] else { return [] }
         return keys.compactMap { key -> UnconvertedHolder? in
             guard let index = servers.index(forKey: key), let server = servers.values[index].facts,
@@ -200,7 +200,7 @@ extension Topology {
     /// Returns the holders of a volume's SeaweedFS shards, unless a conversion has replaced them.
     ///
     /// Replaced shards know nothing of later deletes, so no lookup may name them.
-    func currentUnconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
+    package func currentUnconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
         unconvertedServers[id] == nil || wasConverted(id) ? [] : unconvertedHolders(of: id)
     }
 
@@ -209,7 +209,7 @@ extension Topology {
     }
 
     /// Returns the holders that serve a volume's files; none if it has a replica, even an absent one.
-    func servingHolders(of id: VolumeID) -> [UnconvertedHolder] {
+    package func servingHolders(of id: VolumeID) -> [UnconvertedHolder] {
         let holders = currentUnconvertedHolders(of: id)
         guard !holders.isEmpty, let set = ReplicaSet(id, in: self), set.isLive else {
             return holders
@@ -233,5 +233,5 @@ extension Topology {
 
 extension UnconvertedHolder {
     /// The numbers of the holder's shards, ascending.
-    var shardNumbers: [Int] { (0..<UInt32.bitWidth).filter { numbers & (1 << $0) != 0 } }
+    package var shardNumbers: [Int] { (0..<UInt32.bitWidth).filter { numbers & (1 << $0) != 0 } }
 }

@@ -1,10 +1,10 @@
 import Allocation
 import Cluster
-import Model
+package import Model
 import ReplicaControl
 
 /// Why a volume takes no new files.
-enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
+package enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
     // A large cluster stores one of these values for most volumes, usually `full`. Cases with a
     // larger payload are `indirect` to keep the enum small.
     case full(size: UInt64, limit: UInt64)
@@ -35,7 +35,7 @@ enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    var description: String {
+    package var description: String {
         switch self {
         case .readOnly(let server, let why): "read-only on \(server): \(why)"
         case .full(let size, let limit): "full: \(size) bytes, the limit is \(limit)"

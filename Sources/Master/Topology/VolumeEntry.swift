@@ -1,20 +1,20 @@
 import Allocation
 import Cluster
-import Model
+package import Model
 import ReplicaControl
 
 /// The state of a volume for clients and tools, precomputed so that requests need not evaluate its
 /// replicas.
-struct VolumeEntry {
+package struct VolumeEntry {
     let id: VolumeID
     /// Whether the volume has more replicas than it needs, and their content may differ.
     var isDisputed = false
     /// Whether the volume had no health issue when this entry was computed.
     var isHealthy = false
     /// The index of the volume's ``Layout``, the group of volumes with the same settings.
-    var layout: Int
+    package internal(set) var layout: Int
     /// The live bytes of the largest member, which count towards the collection's quota.
-    var liveBytes: UInt64 = 0
+    package internal(set) var liveBytes: UInt64 = 0
     /// What the members have reported in this term, so that no new replica makes the volume younger.
     var history = ReplicaHistory()
     /// The servers whose replica is an unfinished copy or a former member.
@@ -22,9 +22,9 @@ struct VolumeEntry {
     /// Listings for admin tools omit these replicas.
     var hidden: [ServerKey] = []
     /// The servers that a lookup returns, in order.
-    var lookup = ServerList()
+    package internal(set) var lookup = ServerList()
     /// Why the volume is not writable; `nil` if it is.
-    var reason: UnwritableReason?
+    package internal(set) var reason: UnwritableReason?
 }
 
 extension Topology {
@@ -157,7 +157,7 @@ extension VolumeRow {
     ///
     /// An encoded volume stays in the layout of its uploads. Its raised setting would create a
     /// layout that no client asked for, and that never has a writable volume.
-    var layoutReplication: ReplicaPlacement { encodings.plainReplication ?? replication }
+    package var layoutReplication: ReplicaPlacement { encodings.plainReplication ?? replication }
 }
 
 extension ReplicaSet {
@@ -174,5 +174,26 @@ extension ReplicaSet {
                 ($0.info.size, $0.info.comparableFiles, $0.info.modifiedAtSecond)
                     == (first.size, first.comparableFiles, first.modifiedAtSecond)
             }
+    }
+}
+
+extension VolumeEntry {
+    /// A short label for the volume's state.
+    package var state: String {
+        switch reason {
+        case nil: "writable"
+        case .full: "full"
+        case .aged, .lowOnSpace: "closed"
+        case .missingReplicas: "under-replicated"
+        case .readOnly: "read-only"
+        case .staleReplicas: "only stale replicas"
+        case .extraReplicas: "over-replicated"
+        case .twiceOnServer: "duplicate on a server"
+        case .replicasDiffer: "replicas differ"
+        case .onTwoDiskTypes: "partly moved"
+        case .idNotAccepted: "id too high"
+        case .retiring: "pending deletion"
+        case .some(let reason): reason.description
+        }
     }
 }

@@ -1,5 +1,5 @@
 import Log
-import Model
+package import Model
 import Needles
 import Platform
 import ReplicaControl
@@ -10,10 +10,10 @@ import Replication
 /// The coordinator, the server that received the client's request, sends each change to the
 /// replicas that the master lists (``FanOut``). If a replica may have missed the change, a hint is
 /// recorded (``HintLog``) and replayed later (``HintReplayer``).
-final class CompatibilityReplicator: Sendable {
-    let hintLog: HintLog
-    let replayer: HintReplayer
-    let pause: WritePause
+package final class CompatibilityReplicator: Sendable {
+    package let hintLog: HintLog
+    package let replayer: HintReplayer
+    package let pause: WritePause
     let directories: Directories
     let locationCache: LocationCache
     let peers: PeerClient
@@ -144,13 +144,13 @@ final class CompatibilityReplicator: Sendable {
     /// Starts tracking the changes that the server at `address` misses while it copies a volume.
     ///
     /// Does nothing if `address` is empty. See ``CopiedVolumes``.
-    func beginCopy(_ volume: VolumeID, to address: String) {
+    package func beginCopy(_ volume: VolumeID, to address: String) {
         guard !address.isEmpty else { return }
         hintLog.withCopied { $0.begin(volume, to: address) }
     }
 
     /// Records that the server at `address` has stopped copying a volume, successfully or not.
-    func endCopy(_ volume: VolumeID, to address: String) {
+    package func endCopy(_ volume: VolumeID, to address: String) {
         hintLog.withCopied { $0.end(volume, to: address, now: .now) }
     }
 }

@@ -3,7 +3,7 @@ import Model
 import Platform
 
 /// A note that a file may differ between the local replica and the others.
-struct Hint: Hashable, Sendable {
+package struct Hint: Hashable, Sendable {
     var volume: VolumeID
     var key: NeedleKey
     var cookie: UInt32

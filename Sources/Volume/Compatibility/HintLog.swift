@@ -24,7 +24,7 @@ struct NeedleRef: Hashable, Sendable {
 /// This server *leads* a change that it received from a client and sends to the other replicas, and
 /// *follows* a change that another server leads. Each change that it leads occupies a *slot* in the
 /// ``InFlightTable``. Methods may be called on any thread.
-final class HintLog: Sendable {
+package final class HintLog: Sendable {
     /// The maximum number of pending hints; at the limit, this server refuses to lead changes.
     static let hintLimit = 1 << 20
     /// The maximum number of changes that wait for one file.
@@ -314,9 +314,9 @@ final class HintLog: Sendable {
     }
 
     /// The pending hints, and when each was recorded, in Unix seconds.
-    var hints: [Hint: UInt64] { state.withLock { $0.hints } }
+    package var hints: [Hint: UInt64] { state.withLock { $0.hints } }
 
-    var hintCount: Int { state.withLock { $0.hints.count } }
+    package var hintCount: Int { state.withLock { $0.hints.count } }
 
     var volumesWithHints: [VolumeID] { state.withLock { Array($0.counts.keys) } }
 

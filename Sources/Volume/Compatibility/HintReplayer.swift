@@ -1,6 +1,6 @@
 import HTTPClient
 import Log
-import Model
+package import Model
 import Needles
 import Platform
 import ReplicaControl
@@ -9,7 +9,7 @@ import Sockets
 import Synchronization
 
 /// Replays hints in the background, by sending the local state of each hinted file to the other replicas.
-final class HintReplayer: Sendable {
+package final class HintReplayer: Sendable {
     /// The number of hints that are replayed concurrently.
     static let width = 8
     /// The maximum number of hints replayed per round.
@@ -120,7 +120,7 @@ final class HintReplayer: Sendable {
     ///
     /// A replay reads the local replica, so this is the last chance. Does nothing unless the
     /// replayer is running.
-    func replayBeforeDelete(_ volume: VolumeID) async {
+    package func replayBeforeDelete(_ volume: VolumeID) async {
         guard task.withLock({ $0 != nil }) else { return }
         await recordHintsForNewReplicas(of: volume)
         var before = Int.max

@@ -1,5 +1,5 @@
 import HTTPServer
-import Model
+package import Model
 import Needles
 import Platform
 import ReplicaControl
@@ -11,7 +11,7 @@ import Synchronization
 /// A volume stays writable for most of a move. At the end, the leader pauses client writes on every
 /// replica and waits for those in flight. It then *seals* the source replica, which makes that
 /// replica refuse all writes, even after a restart. Paused writes resume at the new locations.
-final class WritePause: Sendable {
+package final class WritePause: Sendable {
     /// How long a paused write waits before its client is told to retry.
     static let timeout = Duration.seconds(10)
     /// How often a paused write checks whether it can resume.
@@ -53,7 +53,7 @@ final class WritePause: Sendable {
 
     /// Waits until a volume is resumed or gone, or the timeout passes; returns whether it had to wait.
     @discardableResult
-    func waitUntilResumed(_ id: VolumeID) async -> Bool {
+    package func waitUntilResumed(_ id: VolumeID) async -> Bool {
         let end = ContinuousClock.now + WritePause.timeout
         var hasWaited = false
         while let volume = store.volume(id), isPaused(volume), ContinuousClock.now < end {

@@ -1,18 +1,18 @@
 import HTTPClient
-import Metrics
+package import Metrics
 import Needles
 import Platform
 import Replication
-import Synchronization
+package import Synchronization
 
 /// A volume server's metrics for writes, replication, vacuum and scrubs.
 ///
 /// Writes are timed only once metrics are enabled.
-final class Instruments: Sendable {
+package final class Instruments: Sendable {
     /// The latency and in-flight count of one stage of a write.
-    final class Stage: Sendable {
-        let durations = SharedDurations()
-        let inFlight = Atomic(0)
+    package final class Stage: Sendable {
+        package let durations = SharedDurations()
+        package let inFlight = Atomic(0)
 
         fileprivate func begin() -> Stopwatch {
             inFlight.add(1, ordering: .relaxed)
@@ -26,11 +26,11 @@ final class Instruments: Sendable {
     }
 
     /// The outcomes and latency of one vacuum step: compact or commit.
-    final class VacuumStep: Sendable {
+    package final class VacuumStep: Sendable {
         let outcomes = EventCounter("success", starting: ["true"], ["false"])
         let durations = SharedDurations()
 
-        func measure(_ work: () throws -> Void) throws {
+        package func measure(_ work: () throws -> Void) throws {
             let result = durations.measure { Result(catching: work) }
             outcomes.add((try? result.get()) == nil ? "false" : "true")
             try result.get()
@@ -38,9 +38,9 @@ final class Instruments: Sendable {
     }
 
     let isEnabled = Atomic(false)
-    let (localWrites, replicatedWrites, replicatedDeletes) = (Stage(), Stage(), Stage())
-    let (compactions, commits) = (VacuumStep(), VacuumStep())
-    let handlers = EventCounter(
+    package let (localWrites, replicatedWrites, replicatedDeletes) = (Stage(), Stage(), Stage())
+    package let (compactions, commits) = (VacuumStep(), VacuumStep())
+    package let handlers = EventCounter(
         "type", starting: ["errorWriteToLocalDisk"], ["errorWriteToReplicas"], ["proxyReadRequest"])
     let replications = EventCounter(
         "operation", "result", starting: ["write", "success"], ["write", "failure"],
@@ -50,9 +50,15 @@ final class Instruments: Sendable {
     /// A histogram: element `n` counts the writes and deletes that were sent to `n` other replicas.
     let targets = Mutex<[UInt64]>([])
     /// Volumes in which `ScrubVolume` found damage.
-    let scrubFailures = EventCounter("mode", starting: ["FULL"])
+    package let scrubFailures = EventCounter("mode", starting: ["FULL"])
     /// When a `ScrubVolume` call last ended, in Unix seconds, by scrub mode.
-    let scrubTimes = Mutex<[String: UInt64]>([:])
+    private let scrubTimes = Mutex<[String: UInt64]>([:])
+
+    package var lastScrubs: [String: UInt64] { scrubTimes.withLock { $0 } }
+
+    package func noteScrub(mode: String, at time: UInt64) {
+        scrubTimes.withLock { $0[mode] = time }
+    }
 
     /// Starts timing a stage, and returns the start time, or `nil` if metrics are disabled.
     func begin(_ stage: Stage) -> Stopwatch? {
@@ -110,7 +116,7 @@ final class Instruments: Sendable {
         if let reason { replicaFailures.add(isPut ? "write" : "delete", reason) }
     }
 
-    func write(to text: inout MetricsText) {
+    package func write(to text: inout MetricsText) {
         let prefix = "SeaweedFS_volumeServer_"
         text.counter(prefix + "replication_operations_total", "Changes of replicated volumes.") {
             $0.add(replications)

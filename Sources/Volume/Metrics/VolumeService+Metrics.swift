@@ -1,6 +1,6 @@
 import HTTPServer
 import Images
-public import Metrics
+package import Metrics
 import Model
 import Needles
 import Platform
@@ -8,48 +8,47 @@ import ReplicaControl
 import Replication
 import Synchronization
 
-extension VolumeService {
-    /// Enables the collection of request metrics.
-    public func measure() {
-        instruments.isEnabled.store(true, ordering: .relaxed)
-        for server in state.withLock({ [$0.server, $0.publicServer] }) { server?.measure() }
-    }
+/// The Prometheus metrics of a volume server.
+package struct VolumeMetrics {
+    private let service: VolumeService
+
+    package init(_ service: VolumeService) { self.service = service }
 
     /// Writes the server's metrics, using SeaweedFS's names where they exist.
-    public func write(to text: inout MetricsText) async {
-        await writeRequests(to: &text)
-        instruments.write(to: &text)
-        let slots = store.maxVolumesByDirectory.reduce(0, +)
+    package func write(to text: inout MetricsText) async {
+        await RequestMetrics(service: service).write(to: &text)
+        service.instruments.write(to: &text)
+        let slots = service.store.maxVolumesByDirectory.reduce(0, +)
         text.gauge("SeaweedFS_volumeServer_max_volumes", "Maximum number of volumes.") {
             $0.add(slots)
         }
-        let shards = ShardSummary(self)
+        let shards = ShardSummary(service)
         shards.write(to: &text)
         writeVolumes(to: &text, shards)
         writeDirectories(to: &text)
         writeQueues(to: &text)
         writeCopies(to: &text)
-        ScrubSummary(self).write(to: &text, instruments)
-        reads.images?.write(to: &text)
+        ScrubSummary(service).write(to: &text, service.instruments)
+        service.reads.images?.write(to: &text)
         text.counter(
             "weed_invalid_tokens_total", "Requests without a valid token, refused or not."
-        ) { $0.add(counters.invalidTokens.load(ordering: .relaxed)) }
+        ) { $0.add(service.counters.invalidTokens.load(ordering: .relaxed)) }
         text.gauge(
             "weed_clock_untrusted_seconds",
             "How far the time by which expired files are deleted is behind this server's clock."
-        ) { $0.add(store.clock.state.lag) }
+        ) { $0.add(service.store.clock.state.lag) }
         text.histogram("weed_sync_seconds", "Latency of syncing writes to disk.") {
-            $0.add(store.syncTimes)
+            $0.add(service.store.syncTimes)
         }
     }
 
     private func writeVolumes(to text: inout MetricsText, _ shards: ShardSummary) {
-        let (encoded, thinSizes) = (shards.collections, store.thinSizes)
-        let collections = Dictionary(grouping: store.volumes.map(\.info)) {
+        let (encoded, thinSizes) = (shards.collections, service.store.thinSizes)
+        let collections = Dictionary(grouping: service.store.volumes.map(\.info)) {
             ExactName($0.collection)
         }
         .sorted { $0.key < $1.key }.map { (key: $0.key.text, value: $0.value) }
-        let lowOnSpace = Set(store.volumes.filter(\.isLowOnSpace).map(\.id))
+        let lowOnSpace = Set(service.store.volumes.filter(\.isLowOnSpace).map(\.id))
         text.gauge("SeaweedFS_volumeServer_volumes", "Volumes by collection.") {
             for (name, volumes) in collections {
                 $0.add(["collection": name, "type": "volume"], volumes.count)
@@ -88,7 +87,7 @@ extension VolumeService {
     }
 
     private func writeDirectories(to text: inout MetricsText) {
-        let directories = store.directoryStatuses
+        let directories = service.store.directoryStatuses
         text.gauge(
             "SeaweedFS_volumeServer_resource",
             "Total, used and free bytes of each directory's disk, and those available to uploads."
@@ -96,7 +95,7 @@ extension VolumeService {
             for (number, directory) in directories.enumerated() {
                 for (type, bytes) in [
                     ("all", directory.all), ("used", directory.used), ("free", directory.free),
-                    ("avail", store.bytesAboveFloor(inDirectory: number)),
+                    ("avail", service.store.bytesAboveFloor(inDirectory: number)),
                 ] { $0.add(["name": directory.path, "type": type], bytes) }
             }
         }
@@ -112,7 +111,7 @@ extension VolumeService {
     }
 
     private func writeQueues(to text: inout MetricsText) {
-        let all = directories.all
+        let all = service.directories.all
         text.gauge("weed_directory_stalled", "1 if the disk of a directory does not respond.") {
             for queues in all { $0.add(["name": queues.path], queues.stall == nil ? 0 : 1) }
         }
@@ -131,13 +130,13 @@ extension VolumeService {
     }
 
     private func writeCopies(to text: inout MetricsText) {
-        let phases = store.volumes.map(replicas.phase)
+        let phases = service.store.volumes.map(service.replicas.phase)
         text.gauge("weed_replicas", "Replicas on this server by phase.") {
             for phase in ReplicaPhase.allCases {
                 $0.add(["phase": "\(phase)"], phases.count { $0 == phase })
             }
         }
-        let hints = compatibility.hintLog.hints
+        let hints = service.compatibility.hintLog.hints
         text.gauge(
             "weed_files_owed",
             "Files that may differ between replicas and await repair (pending hints)."

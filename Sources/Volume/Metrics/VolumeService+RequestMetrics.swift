@@ -2,23 +2,24 @@ import HTTPServer
 import Metrics
 import Synchronization
 
-extension VolumeService {
+/// The part of ``VolumeMetrics`` about HTTP requests.
+struct RequestMetrics {
     private static let prefix = "SeaweedFS_volumeServer_"
 
+    let service: VolumeService
+
     /// Writes the HTTP request metrics of the main port and the read-only public port.
-    func writeRequests(to text: inout MetricsText) async {
-        let (main, open) = state.withLock { ($0.server, $0.publicServer) }
-        let mainTraffic = await main?.traffic()
-        let publicTraffic = await open?.traffic()
+    func write(to text: inout MetricsText) async {
+        let (mainTraffic, publicTraffic) = await service.traffic()
         let stages = [
-            ("writeToLocalDisk", instruments.localWrites),
-            ("writeToReplicas", instruments.replicatedWrites),
+            ("writeToLocalDisk", service.instruments.localWrites),
+            ("writeToReplicas", service.instruments.replicatedWrites),
         ]
-        mainTraffic?.write(prefix: VolumeService.prefix, stages: stages, to: &text)
+        mainTraffic?.write(prefix: Self.prefix, stages: stages, to: &text)
         publicTraffic?.write(prefix: "weed_public_port_", stages: [], to: &text)
         let ports = [mainTraffic, publicTraffic].compactMap(\.self)
         writeFailures(of: ports, to: &text)
-        let budgets = directories.all.flatMap { [$0.budget, $0.memberBudget] }
+        let budgets = service.directories.all.flatMap { [$0.budget, $0.memberBudget] }
         let sizes = [
             (
                 "in_flight_upload_size", "Bytes of uploads held in memory.",
@@ -35,7 +36,7 @@ extension VolumeService {
             ("concurrent_download_limit", "0: downloads are streamed, and have no limit.", 0),
         ]
         for (name, help, bytes) in sizes {
-            text.gauge(VolumeService.prefix + name, help) { $0.add(bytes) }
+            text.gauge(Self.prefix + name, help) { $0.add(bytes) }
         }
     }
 
@@ -45,12 +46,12 @@ extension VolumeService {
                 .filter { $0.key.status == status && ["GET", "HEAD"].contains($0.key.method) }
                 .reduce(0) { $0 + $1.value }
         }
-        let damaged = reads.failures.damagedReads.load(ordering: .relaxed)
-        text.counter(VolumeService.prefix + "handler_total", "Errors and proxied reads, by type.") {
+        let damaged = service.reads.failures.damagedReads.load(ordering: .relaxed)
+        text.counter(Self.prefix + "handler_total", "Errors and proxied reads, by type.") {
             $0.add(["type": "errorCRC"], damaged)
             $0.add(["type": "errorGetInternal"], count(withStatus: 500))
             $0.add(["type": "errorGetNotFound"], count(withStatus: 404))
-            $0.add(instruments.handlers)
+            $0.add(service.instruments.handlers)
         }
         let counts = [
             (
@@ -60,11 +61,11 @@ extension VolumeService {
             ("file_read_invalid_needles", "Reads that met a damaged record.", damaged),
             (
                 "file_write_failures", "Uploads and deletes that failed.",
-                counters.failures.load(ordering: .relaxed)
+                service.counters.failures.load(ordering: .relaxed)
             ),
         ]
         for (name, help, count) in counts {
-            text.counter(VolumeService.prefix + name, help) { $0.add(count) }
+            text.counter(Self.prefix + name, help) { $0.add(count) }
         }
     }
 }

@@ -5,25 +5,27 @@ import Needles
 import Platform
 import ReplicaControl
 
-extension VolumeService {
-    /// Handles `POST /clock/confirm`, by which an operator declares this server's time right.
-    func confirmClock(_ request: HTTPRequest, _ exchange: Exchange) {
+/// Handles `POST /clock/confirm`, by which an operator declares this server's time right.
+struct ClockRoute {
+    let service: VolumeService
+
+    func confirm(_ request: HTTPRequest, _ exchange: Exchange) {
         guard request.method == .post else {
-            return respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
+            return service.respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
         }
-        logger.adminRequest(request.path, from: exchange.remoteAddress)
-        let lead = clockWatch.status.lead
+        service.logger.adminRequest(request.path, from: exchange.remoteAddress)
+        let lead = service.clockWatch.status.lead
         guard lead == 0 else {
-            return respond(
+            return service.respond(
                 exchange, to: request, 409,
-                error: "the clock of \(url) differs from the leader's by "
+                error: "the clock of \(service.url) differs from the leader's by "
                     + "\(Quantity.time(abs(lead))): set both to the right time first")
         }
-        let wall = store.clock.update { $0.confirm() }.reading.wall
-        logger.notice("an operator has confirmed the clock")
-        reportSoon()
+        let wall = service.store.clock.update { $0.confirm() }.reading.wall
+        service.logger.notice("an operator has confirmed the clock")
+        service.reportSoon()
         var json = JSONWriter(pretty: request.wantsPretty)
         json.object { $0.field("time", wall) }
-        respond(exchange, to: request, 200, json: json)
+        service.respond(exchange, to: request, 200, json: json)
     }
 }

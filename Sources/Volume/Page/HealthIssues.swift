@@ -8,60 +8,17 @@ import Replication
 import Synchronization
 import WireMessages
 
-extension VolumeService {
-    /// Returns the files that reads or `volumes` know to be damaged, each with a description.
-    ///
-    /// A damaged record may have lost its cookie, and a client may ask with a wrong one. Each key
-    /// appears once, with cookie 0 unless exactly one other is known; a restore accepts both.
-    private func knownDamage(in volumes: [Volume]) -> [FileID: String] {
-        var damaged = reads.failures.damaged(in: store)
-        for last in volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
-        for volume in volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
-        let byKey = Dictionary(grouping: damaged.sorted { $0.key.cookie > $1.key.cookie }) {
-            FileID(volume: $0.key.volume, key: $0.key.key, cookie: 0)
-        }
-        return Dictionary(
-            uniqueKeysWithValues: byKey.map { unknown, reports in
-                let isCertain = reports.count { $0.key.cookie != 0 } == 1
-                return (isCertain ? reports[0].key : unknown, reports[0].value)
-            })
-    }
-
-    /// Returns the volumes with gaps (unreadable parts) in their data file, each with a message.
-    private func gaps(in volumes: [Volume]) -> [(volume: Volume, text: String)] {
-        volumes.filter { $0.lostBytes > 0 }.map { volume in
-            (
-                volume,
-                "volume \(volume.id) lost \(Quantity.size(volume.lostBytes)) of its data file, so "
-                    + "files may be missing or outdated"
-            )
-        }
-    }
-
-    /// Describes the damaged files and gaps of `volumes` by data directory, for heartbeats.
-    func damageProblems(of volumes: [Volume]) -> [String: String] {
-        let damaged = Dictionary(grouping: knownDamage(in: volumes).keys, by: \.volume)
-        var lines: [String: [String]] = [:]
-        for (id, files) in damaged.sorted(by: { $0.key < $1.key }) {
-            guard let volume = store.volume(id) else { continue }
-            let directory = configuration.store.directories[Int(volume.info.diskID)].path
-            let ids = files.sorted { $0.key < $1.key }.listed(8, separator: " ")
-            let count = Quantity.count(files.count, "damaged file")
-            lines[directory, default: []].append(
-                "volume \(id) has \(volume.hasUnlistedDamage ? "at least " : "")\(count) (\(ids))")
-        }
-        for (volume, text) in gaps(in: volumes) {
-            let directory = configuration.store.directories[Int(volume.info.diskID)].path
-            lines[directory, default: []].append(text)
-        }
-        return lines.mapValues { $0.listed(5) }
-    }
+/// The health issues that a volume server finds in itself.
+struct HealthIssues {
+    let service: VolumeService
 
     /// Returns the health issues to show on the status page.
-    func healthIssues(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
+    func all(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
         let reload =
-            configuration.access.hasFailedReload ? [HealthIssue.failedReload(on: [url])] : []
-        return diskIssues(directories) + volumeIssues(volumes, directories) + reload
+            service.configuration.access.hasFailedReload
+            ? [HealthIssue.failedReload(on: [service.url])] : []
+        return missingVolumeIssues + diskIssues(directories) + volumeIssues(volumes, directories)
+            + reload
             + [
                 damagedFiles, lostData, pendingHintsIssue, waitingReplicas, heartbeatFailure,
                 clockIssue, opening, maintenance,
@@ -69,10 +26,19 @@ extension VolumeService {
             .compactMap(\.self)
     }
 
+    /// One health issue for each data directory that no longer contains the volumes it once had.
+    private var missingVolumeIssues: [HealthIssue] {
+        service.store.missingVolumeProblems.sorted { $0.key < $1.key }.map { path, problem in
+            HealthIssue(
+                .atRisk, "Volumes of \(path) are missing", reasons: [problem],
+                remedy: "New files are stored in this directory meanwhile.")
+        }
+    }
+
     private func diskIssues(_ directories: [DirectoryRow]) -> [HealthIssue] {
         directories.compactMap { row in
             let path = row.status.path
-            if let problem = self.directories.all.first(where: { $0.path == path })?.stall {
+            if let problem = service.directories.all.first(where: { $0.path == path })?.stall {
                 return HealthIssue(
                     .unreadable, "The disk of \(path) does not respond", reasons: [problem],
                     remedy:
@@ -116,7 +82,7 @@ extension VolumeService {
         _ volumes: [VolumeInfo], _ directories: [DirectoryRow]
     ) -> [HealthIssue] {
         var healthIssues: [HealthIssue] = []
-        let failed = store.failedVolumes.sorted { $0.key < $1.key }
+        let failed = service.store.failedVolumes.sorted { $0.key < $1.key }
         if !failed.isEmpty {
             healthIssues.append(
                 HealthIssue(
@@ -126,7 +92,7 @@ extension VolumeService {
                     reasons: failed.map { "volume \($0): \($1)" }.limited,
                     remedy: "Reads use replicas on other servers, if there are any."))
         }
-        let unserved = store.unservedVolumes
+        let unserved = service.store.unservedVolumes
         if !unserved.isEmpty {
             healthIssues.append(
                 HealthIssue(
@@ -154,21 +120,23 @@ extension VolumeService {
 
     /// The `-master` flag for suggested commands; empty if no master is known.
     private var masterFlag: String {
-        state.withLock { $0.masters.first }.map { PeerAddress($0)?.description ?? $0 }
+        service.masterAddresses.first.map { PeerAddress($0)?.description ?? $0 }
             .map { " -master=\($0.shellWord)" } ?? ""
     }
 
     private var damagedFiles: HealthIssue? {
-        let damaged = knownDamage(in: store.volumes).sorted { $0.key.volume < $1.key.volume }
+        let damaged = service.knownDamage.files(in: service.store.volumes).sorted {
+            $0.key.volume < $1.key.volume
+        }
         guard !damaged.isEmpty else { return nil }
         // Suggest deleting a replica only for replicated volumes.
         let copied = Set(damaged.map(\.key.volume)).sorted()
-            .filter { store.volume($0)?.info.replication.copies ?? 1 > 1 }
+            .filter { service.store.volume($0)?.info.replication.copies ?? 1 > 1 }
         let flags =
-            "-node=\(url.shellWord)" + masterFlag
+            "-node=\(service.url.shellWord)" + masterFlag
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
-        if !copied.isEmpty, case .catalog = replicas.masters {
+        if !copied.isEmpty, case .catalog = service.replicas.masters {
             remedy +=
                 "Files that are intact on another replica are repaired from it automatically. "
                 + "Restore the others from a backup, or upload them again."
@@ -180,14 +148,14 @@ extension VolumeService {
             remedy += "These files have no other replica: upload them again, or restore a backup."
         }
         let count = Quantity.count(damaged.count, "file is", "files are")
-        let bound = store.volumes.contains(where: \.hasUnlistedDamage) ? "At least " : ""
+        let bound = service.store.volumes.contains(where: \.hasUnlistedDamage) ? "At least " : ""
         return HealthIssue(
             copied.isEmpty ? .unreadable : .atRisk, "\(bound)\(count) damaged on this server",
             reasons: damaged.map { "file \($0): \($1)" }.limited, remedy: remedy)
     }
 
     private var lostData: HealthIssue? {
-        let gaps = gaps(in: store.volumes)
+        let gaps = service.knownDamage.gaps(in: service.store.volumes)
         guard let first = gaps.first?.volume.id else { return nil }
         return HealthIssue(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
@@ -198,7 +166,7 @@ extension VolumeService {
     }
 
     private var pendingHintsIssue: HealthIssue? {
-        let count = compatibility.hintLog.hintCount
+        let count = service.compatibility.hintLog.hintCount
         guard count > 0 else { return nil }
         return HealthIssue(
             .atRisk, "\(Quantity.count(count, "file")) may differ between replicas",
@@ -208,7 +176,9 @@ extension VolumeService {
 
     /// The state of each local replica in the replication protocol.
     var phases: [VolumeID: ReplicaPhase] {
-        Dictionary(store.volumes.map { ($0.id, replicas.phase(of: $0)) }) { first, _ in first }
+        Dictionary(service.store.volumes.map { ($0.id, service.replicas.phase(of: $0)) }) {
+            first, _ in first
+        }
     }
 
     private var waitingReplicas: HealthIssue? {
@@ -223,7 +193,7 @@ extension VolumeService {
     }
 
     private var heartbeatFailure: HealthIssue? {
-        guard let heartbeatFailure = state.withLock({ $0.heartbeatFailure }) else { return nil }
+        guard let heartbeatFailure = service.heartbeatFailure else { return nil }
         return HealthIssue(
             .unwritable, "Heartbeats are failing: no new files are assigned to this server",
             seconds: max(0, (ContinuousClock.now - heartbeatFailure.since).components.seconds),
@@ -233,7 +203,7 @@ extension VolumeService {
     }
 
     private var clockIssue: HealthIssue? {
-        let (clock, name) = (clockWatch.status, "volume server \(url)")
+        let (clock, name) = (service.clockWatch.status, "volume server \(service.url)")
         if clock.lead != 0 {
             let side = clock.lead > 0 ? "ahead of" : "behind"
             return .unequalClocks([
@@ -241,11 +211,11 @@ extension VolumeService {
             ])
         }
         guard clock.jump > 0 else { return nil }
-        return .clockJump([(name, clock.jump)], isSuspect: false, confirmAt: url)
+        return .clockJump([(name, clock.jump)], isSuspect: false, confirmAt: service.url)
     }
 
     private var opening: HealthIssue? {
-        let count = store.openingVolumes.count
+        let count = service.store.openingVolumes.count
         guard count > 0 else { return nil }
         return HealthIssue(
             .note, "Loading \(Quantity.count(count, "volume"))",
@@ -253,11 +223,11 @@ extension VolumeService {
     }
 
     private var maintenance: HealthIssue? {
-        guard serverState.value.maintenance else { return nil }
+        guard service.serverState.value.maintenance else { return nil }
         return HealthIssue(
             .note, "This server is in maintenance mode: it accepts no new volumes",
             remedy:
-                "To end it, run `volumeServer.state -nodes \(url) -maintenanceOff` in the SeaweedFS shell."
+                "To end it, run `volumeServer.state -nodes \(service.url) -maintenanceOff` in the SeaweedFS shell."
         )
     }
 }

@@ -80,7 +80,7 @@ struct StatusDocument: Sendable {
             part = .losses
         case .losses:
             if hasLosses { json.end(.array) }
-            let bytesRead: UInt64 = service.state.withLock { $0.scrub }?.bytesRead ?? 0
+            let bytesRead: UInt64 = service.scrubbedBytes
             json.key("Scrub")
             json.begin(.object)
             json.field("PeriodSeconds", service.configuration.scrubPeriodSeconds)

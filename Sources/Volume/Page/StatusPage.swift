@@ -17,7 +17,7 @@ enum StatusPage {
         let (shards, thinSizes) = (ShardSummary(service), service.store.thinSizes)
         var page = Page(
             "weed volume server \(service.url)",
-            healthIssues: service.missingVolumeIssues + service.healthIssues(directories, volumes)
+            healthIssues: HealthIssues(service: service).all(directories, volumes)
                 + shards.issues + [scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty && shards.isEmpty
                 ? (shards.unconvertedCount > 0
@@ -44,7 +44,7 @@ enum StatusPage {
         if shards.unconvertedCount > 0 {
             page.facts.append(("SeaweedFS shards", HTML.number(shards.unconvertedCount)))
         }
-        let phases = service.phases
+        let phases = HealthIssues(service: service).phases
         let table = Table<VolumeInfo>.volumes(
             address, limit: service.store.volumeSizeLimit, phases: phases, thinSizes: thinSizes)
         let search = table.search.lowercased()
@@ -66,7 +66,7 @@ enum StatusPage {
     }
 
     private static func masters(_ service: VolumeService) -> HTML {
-        let known = service.state.withLock { $0.masters }
+        let known = service.masterAddresses
         let names = known.isEmpty ? service.configuration.masters : known
         if names.isEmpty { return "" }
         let links = names.enumerated().map { place, name -> HTML in

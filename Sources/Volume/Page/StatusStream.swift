@@ -38,22 +38,25 @@ private final class StatusStream: BodySource {
     func finished() { first = nil }
 }
 
-extension VolumeService {
+extension VolumeAdminRoutes {
     /// Responds to `/status`; only a response of a single piece has a `Content-Length`.
     func status(_ request: HTTPRequest, _ exchange: Exchange) {
         let stream = StatusStream(
-            StatusDocument(self, pretty: request.wantsPretty),
-            showsCookies: configuration.access.showsCookies(to: exchange), on: exchange.loop)
+            StatusDocument(service, pretty: request.wantsPretty),
+            showsCookies: service.configuration.access.showsCookies(to: exchange), on: exchange.loop
+        )
         stream.writePiece { [self] piece in
             guard !stream.document.isComplete else {
-                return respond(exchange, to: request, 200, type: "application/json", body: piece) {
+                return service.respond(
+                    exchange, to: request, 200, type: "application/json", body: piece
+                ) {
                     $0.add("X-Content-Type-Options", "nosniff")
                 }
             }
             stream.first = piece
             exchange.respond(200, body: .stream(length: nil, source: stream)) { headers in
                 headers.add("Content-Type", "application/json")
-                addCommonHeaders(&headers, for: request)
+                service.addCommonHeaders(&headers, for: request)
                 headers.add("X-Content-Type-Options", "nosniff")
             }
         }

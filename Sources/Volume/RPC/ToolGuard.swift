@@ -1,6 +1,6 @@
-import Model
-import Needles
-import RPC
+package import Model
+package import Needles
+package import RPC
 import ReplicaControl
 import Replication
 
@@ -9,15 +9,19 @@ import Replication
 /// `volume.fsck` deletes from the filer every file that one replica's index seems to lack. An
 /// answer that could be misread is therefore refused. Changes of membership are for the leader's
 /// `ToolRules` to decide.
-struct ToolGuard {
+package struct ToolGuard {
     let service: VolumeService
+
+    package init(service: VolumeService) {
+        self.service = service
+    }
 
     private static func refusal(_ message: String) -> RPCError {
         RPCError(code: .failedPrecondition, message: message)
     }
 
     /// Throws unless a file that the replica lacks does not exist.
-    func requireCurrent(_ volume: Volume) async throws(RPCError) {
+    package func requireCurrent(_ volume: Volume) async throws(RPCError) {
         let rule = await withCheckedContinuation { continuation in
             service.replicas.awaitReadRule(of: volume) { continuation.resume(returning: $0) }
         }
@@ -28,13 +32,13 @@ struct ToolGuard {
     }
 
     /// Returns the width in which the connected shells read an index; `known` is that of the data.
-    func shellWidth(known: OffsetWidth?) async throws(RPCError) -> OffsetWidth {
+    package func shellWidth(known: OffsetWidth?) async throws(RPCError) -> OffsetWidth {
         let versions = await (service.master as? any ToolAdvisor)?.shellVersions() ?? []
         return try ToolGuard.width(among: versions.map { OffsetWidth(version: $0) } + [known])
     }
 
     /// Returns the one width on which all evidence agrees.
-    static func width(among evidence: [OffsetWidth?]) throws(RPCError) -> OffsetWidth {
+    package static func width(among evidence: [OffsetWidth?]) throws(RPCError) -> OffsetWidth {
         let widths = Set(evidence.compactMap(\.self))
         if widths.count == 1, let width = widths.first { return width }
         let problem =
@@ -48,7 +52,7 @@ struct ToolGuard {
     }
 
     /// Throws for a thin replica, whose compaction would leave all garbage in the shards.
-    func requireCompactable(_ id: VolumeID) throws(RPCError) {
+    package func requireCompactable(_ id: VolumeID) throws(RPCError) {
         guard service.store.volume(id)?.base != nil else { return }
         throw ToolGuard.refusal(
             "volume \(id) is erasure-coded: the masters vacuum it, or run `weed volume vacuum \(id)`"
@@ -56,7 +60,7 @@ struct ToolGuard {
     }
 
     /// Returns the refusal for the index of a volume that the leader lists only to stop the check.
-    static func unverifiable(_ id: VolumeID) -> RPCError {
+    package static func unverifiable(_ id: VolumeID) -> RPCError {
         refusal(
             "volume \(id) cannot be checked, because it is not served or its replicas differ: see "
                 + "`weed status`; if it is lost for good, run `weed volume forget \(id)`")

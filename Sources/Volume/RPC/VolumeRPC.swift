@@ -1,14 +1,14 @@
 import Access
-public import Log
+package import Log
+package import MasterClient
 import Model
-public import PeerCalls
+package import PeerCalls
 import Platform
-public import MasterClient
-public import RPC
-public import Sockets
+package import RPC
+package import Sockets
 
 /// The gRPC side of a volume server.
-public enum VolumeRPC {
+package enum VolumeRPC {
     /// The maximum size of a request message, in bytes.
     static let requestBytes = RPCSettings.requestBytes
 
@@ -16,7 +16,7 @@ public enum VolumeRPC {
     ///
     /// `master` is notified when a volume is marked read-only or writable. Calls are accepted only
     /// from masters and from callers that the access policy trusts; JSON Web Tokens are ignored.
-    public static func start(
+    package static func start(
         _ service: VolumeService, host: String, port: Int, loops: Loops,
         channels: PeerChannels, master: RemoteMaster?, logger: Logger
     ) async throws(RPCServerError) -> RPCServer {

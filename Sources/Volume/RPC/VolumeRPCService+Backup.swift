@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import WireMessages

@@ -1,14 +1,14 @@
-internal import ClusterClient
+import ClusterClient
 import Log
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
+import ReplicaControl
 import Replication
 import Synchronization
-import ReplicaControl
-internal import VolumeCopy
+import VolumeCopy
 import WireMessages
 
 extension VolumeRPCService {
@@ -336,11 +336,5 @@ extension VolumeRPCService {
             }
             return .success(info)
         }
-    }
-}
-
-extension VolumePlace {
-    var address: PeerAddress? {
-        PeerAddress(advertised: url, grpcPort: grpcPort)
     }
 }

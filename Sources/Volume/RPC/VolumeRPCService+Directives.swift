@@ -1,5 +1,5 @@
 import Needles
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import Synchronization

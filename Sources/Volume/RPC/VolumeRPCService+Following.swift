@@ -1,12 +1,12 @@
 import Bytes
-internal import ClusterClient
+import ClusterClient
 import Log
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import RPC
 import Replication
-internal import VolumeCopy
+import VolumeCopy
 import WireMessages
 
 extension VolumeRPCService {

@@ -1,11 +1,11 @@
 import Log
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import RPC
+import ReplicaControl
 import Replication
 import Synchronization
-import ReplicaControl
 import WireMessages
 
 /// Asks the leader to update the catalog when an admin tool changes a replica here.

@@ -2,8 +2,8 @@ import Model
 import Needles
 import RPC
 import ReplicaControl
-import Shards
 import Replication
+import Shards
 import WireMessages
 
 extension VolumeRPCService {

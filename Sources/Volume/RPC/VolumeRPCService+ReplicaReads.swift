@@ -1,4 +1,4 @@
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import Replication

@@ -1,8 +1,8 @@
-import Replication
 import HTTPClient
 import Model
 import Needles
 import RPC
+import Replication
 import WireMessages
 
 extension VolumeRPCService {

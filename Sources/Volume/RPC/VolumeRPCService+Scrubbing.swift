@@ -4,8 +4,8 @@ import Model
 import Needles
 import Platform
 import RPC
-import WireMessages
 import Synchronization
+import WireMessages
 
 extension VolumeRPCService {
     /// The depth of a scrub; the raw values are those of SeaweedFS.
@@ -38,17 +38,13 @@ extension VolumeRPCService {
                     otherwise: RPCError(code: .unknown, message: "volume id \(id) not found"))
             }
         // Allow one scrub at a time, because each can occupy a worker thread for hours.
-        let isFirst = service.state.withLock { state in
-            defer { state.isScrubbing = true }
-            return !state.isScrubbing
-        }
-        guard isFirst else {
+        guard service.beginRequestedScrub() else {
             throw RPCError(
                 code: .resourceExhausted,
                 message:
                     "a scrub is already running on this server: retry when it has finished")
         }
-        defer { service.state.withLock { $0.isScrubbing = false } }
+        defer { service.endRequestedScrub() }
         var response = VolumeServerPb_ScrubVolumeResponse()
         for volume in volumes {
             // Stop if the caller has disconnected.
@@ -78,7 +74,7 @@ extension VolumeRPCService {
                 }
             }
         }
-        service.instruments.scrubTimes.withLock { $0["\(mode)".uppercased()] = WallClock.seconds }
+        service.instruments.noteScrub(mode: "\(mode)".uppercased(), at: WallClock.seconds)
         return response
     }
 }

@@ -2,8 +2,8 @@ import Log
 import Model
 import Needles
 import RPC
-import Replication
 import ReplicaControl
+import Replication
 import WireMessages
 
 extension VolumeRPCService {

@@ -1,12 +1,12 @@
 import Access
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
+import ReplicaControl
 import Replication
 import Synchronization
-import ReplicaControl
 import WireMessages
 
 /// The gRPC API of a volume server, used by masters, filers and tools.

@@ -1,11 +1,11 @@
-import HTTPServer
+package import HTTPServer
 import Needles
 
 /// The precondition headers of a request, and their evaluation (RFC 9110, section 13).
-struct ConditionalRequest: Sendable {
+package struct ConditionalRequest: Sendable {
     var ifMatch: String?
     var ifUnmodifiedSince: String?
-    var ifNoneMatch: String?
+    package var ifNoneMatch: String?
     var ifModifiedSince: String?
     var ifRange: String?
 
@@ -18,9 +18,9 @@ struct ConditionalRequest: Sendable {
         case failed
     }
 
-    init() {}
+    package init() {}
 
-    init(_ request: HTTPRequest) {
+    package init(_ request: HTTPRequest) {
         ifMatch = request.list("if-match")
         ifUnmodifiedSince = request.header("if-unmodified-since")
         ifNoneMatch = request.list("if-none-match")

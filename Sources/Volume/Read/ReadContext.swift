@@ -1,14 +1,14 @@
 import Access
-import Images
+package import Images
 internal import Log
 internal import Model
 internal import Needles
 internal import Platform
 import Replication
-import Synchronization
+package import Synchronization
 
 /// The dependencies and settings that all reads of a server share.
-final class ReadContext: Sendable {
+package final class ReadContext: Sendable {
     let store: VolumeStore
     /// Determines whether a local replica may be stale.
     let replicas: ReplicaHost
@@ -28,8 +28,8 @@ final class ReadContext: Sendable {
     let forwarder: PeerReader?
     let unconverted: UnconvertedService
     /// Resizes images; `nil` if that is disabled.
-    let images: ImageProcessor?
-    let failures: ReadFailureLog
+    package let images: ImageProcessor?
+    package let failures: ReadFailureLog
     let memory = DownloadMemory()
 
     init(
@@ -58,7 +58,7 @@ final class ReadContext: Sendable {
 }
 
 /// Tracks failed reads, and logs each file only once however often it is requested.
-final class ReadFailureLog: Sendable {
+package final class ReadFailureLog: Sendable {
     /// The maximum number of tracked files; at this limit the history is cleared.
     static let maxRemembered = 4096
 
@@ -71,9 +71,9 @@ final class ReadFailureLog: Sendable {
     private let memory = Mutex(Memory())
     private let logger: Logger
     /// The number of reads that hit a damaged record.
-    let damagedReads = Atomic<UInt64>(0)
+    package let damagedReads = Atomic<UInt64>(0)
     /// The number of reads for which too few shards responded.
-    let unavailableReads = Atomic<UInt64>(0)
+    package let unavailableReads = Atomic<UInt64>(0)
 
     init(_ logger: Logger) { self.logger = logger }
 

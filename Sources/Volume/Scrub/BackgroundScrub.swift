@@ -64,6 +64,18 @@ final class BackgroundScrub: Sendable {
 }
 
 extension VolumeService {
+    package var knownDamage: KnownDamage { KnownDamage(service: self) }
+
+    /// The bytes that the background scrub has read since startup.
+    package var scrubbedBytes: UInt64 { state.withLock { $0.scrub }?.bytesRead ?? 0 }
+
+    /// Returns `false` if another `ScrubVolume` call is running.
+    package func beginRequestedScrub() -> Bool {
+        !state.withLock { exchange(&$0.isScrubbing, with: true) }
+    }
+
+    package func endRequestedScrub() { state.withLock { $0.isScrubbing = false } }
+
     /// Starts the scrub, unless it is disabled.
     func beginScrub() {
         guard configuration.scrubPeriodSeconds > 0 else { return }

@@ -19,7 +19,7 @@ struct ScrubSummary {
 
     init(_ service: VolumeService) {
         period = service.configuration.scrubPeriodSeconds
-        bytesRead = service.state.withLock { $0.scrub }?.bytesRead ?? 0
+        bytesRead = service.scrubbedBytes
         volumes = service.store.volumes.map { ($0, $0.scrubStatus) }
     }
 
@@ -31,7 +31,7 @@ struct ScrubSummary {
 
     func write(to text: inout MetricsText, _ instruments: Instruments) {
         text.gauge("SeaweedFS_volumeServer_scrub_last_time_seconds", "When a scrub last ended.") {
-            var times = instruments.scrubTimes.withLock { $0 }
+            var times = instruments.lastScrubs
             times["BACKGROUND"] = volumes.compactMap(\.status.scrubbedAt).max()
             for (mode, time) in times.sorted(by: <) { $0.add(["mode": mode], time) }
         }

@@ -3,7 +3,7 @@ internal import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
-import Shards
+package import Shards
 import Synchronization
 import WireMessages
 
@@ -95,7 +95,7 @@ extension VolumeServerPb_ReceiveShardRequest {
     }
 
     /// The shard that a stream's first message describes; `nil` if the message is invalid.
-    var upload: ShardUpload? {
+    package var upload: ShardUpload? {
         guard let encoding = Encoding(bytes: encoding), VolumeName.isValid(collection: collection)
         else { return nil }
         return ShardUpload(

@@ -1,6 +1,6 @@
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl

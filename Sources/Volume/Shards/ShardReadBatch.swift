@@ -1,18 +1,18 @@
 import Model
 internal import PeerCalls
-import RPC
-import ReplicaControl
-import Shards
+package import RPC
+package import ReplicaControl
+package import Shards
 import WireMessages
 
 /// Reads from the shards of one encoding that travel to a server in one `ReadShards` call.
-struct ShardReadBatch: Sendable {
-    typealias Outcome = Result<[UInt8], StepError>
+package struct ShardReadBatch: Sendable {
+    package typealias Outcome = Result<[UInt8], StepError>
 
     /// The maximum number of pages in a call, which an event loop may have to copy.
     static let pageLimit = 64
     /// An upper bound on the size of a valid request.
-    static let requestBytes = 1024
+    package static let requestBytes = 1024
 
     let server: PeerAddress
     private(set) var request = VolumeServerPb_ReadShardsRequest()
@@ -74,7 +74,7 @@ struct ShardReadBatch: Sendable {
 
 extension VolumeServerPb_ReadShardsRequest {
     /// Checks the limits of the request, and decodes it.
-    func reads() throws(RPCError) -> [ShardRead] {
+    package func reads() throws(RPCError) -> [ShardRead] {
         guard let encoding = Encoding(bytes: encoding), encoding.isComplete,
             runs.count <= ShardRatio.totalLimit,
             runs.reduce(0, { $0 + Int($1.pageCount) }) <= ShardReadBatch.pageLimit,
@@ -98,7 +98,7 @@ extension VolumeServerPb_ReadShardsRequest {
 
 extension VolumeServerPb_ReadShardsResponse {
     /// Adds the outcome of the next run.
-    mutating func append(_ outcome: ShardReadBatch.Outcome) {
+    package mutating func append(_ outcome: ShardReadBatch.Outcome) {
         switch outcome {
         case .success(let bytes): pages.append(bytes)
         case .failure(let error):

@@ -1,39 +1,41 @@
 import Log
 import Model
-import Needles
-import Platform
-import ReplicaControl
-import Shards
+package import Needles
+package import Platform
+package import ReplicaControl
+package import Shards
 import Replication
-import Synchronization
+package import Synchronization
 
 /// Runs the blocking calls of a server's ``ShardHost`` on the right threads.
 ///
 /// Threads that wait for another server are never those that serve it: pages are read on a
 /// directory's `disk` threads, and shards are received on ``receivers``. So no two servers can wait
 /// for each other.
-final class ShardService: Sendable {
+package final class ShardService: Sendable {
     /// The maximum number of shards that are received at a time.
-    static let uploadLimit = 128
+    package static let uploadLimit = 128
 
-    let host: ShardHost
+    package let host: ShardHost
     private let unconverted: UnconvertedHost
     /// Threads for writing, verifying and extracting, which may take hours.
     let operations = WorkerPool(
         name: "shards", upTo: 16, waitingLimit: DirectoryQueues.waitingLimit)
-    let receivers = WorkerPool(name: "receive", upTo: ShardService.uploadLimit)
+    package let receivers = WorkerPool(name: "receive", upTo: ShardService.uploadLimit)
     /// The number of shards that are being received.
-    let uploads = Atomic(0)
+    package let uploads = Atomic(0)
     private let bases: BaseSources
     private let directories: Directories
     private let upkeep = Mutex<[Task<Void, Never>]>([])
     private let slots = Mutex(ShardSlots())
 
     /// The state that an operation's thread shares with its caller.
-    final class Progress: Sendable {
+    package final class Progress: Sendable {
         /// The number of bytes of the base that are done.
-        let bytes = Atomic<UInt64>(0)
+        package let bytes = Atomic<UInt64>(0)
         fileprivate let isCancelled = Atomic(false)
+
+        package init() {}
 
         /// Records progress, and throws if the caller has given up.
         func advance(to done: UInt64) throws(StepError) {
@@ -66,7 +68,7 @@ final class ShardService: Sendable {
             maintenance: directories.store.maintenance, logger: logger)
     }
 
-    var maintenance: MaintenanceBudget { directories.store.maintenance }
+    package var maintenance: MaintenanceBudget { directories.store.maintenance }
 
     private var usableDirectories: [Int] {
         directories.all.indices.filter { !directories.store.directoryIDs[$0].isEmpty }
@@ -130,7 +132,7 @@ final class ShardService: Sendable {
     }
 
     /// Returns the shards for a heartbeat, and tells the store how many volume slots they take.
-    func report() -> ShardTable {
+    package func report() -> ShardTable {
         slots.withLock { slots in
             let shards = host.shards
             for (directory, usage) in slots.update(to: shards) {
@@ -142,7 +144,7 @@ final class ShardService: Sendable {
     }
 
     /// Carries out a request of the leader, until the calling task is cancelled.
-    func perform(
+    package func perform(
         _ operation: ShardOperation, progress: Progress = Progress()
     ) async -> Result<ShardReply, StepError> {
         let pool = if case .remove = operation { directories.shared } else { operations }
@@ -160,14 +162,14 @@ final class ShardService: Sendable {
     }
 
     /// Reads pages for another server.
-    func read(_ read: ShardRead) async -> ShardReadBatch.Outcome {
+    package func read(_ read: ShardRead) async -> ShardReadBatch.Outcome {
         let id = ShardID(volume: read.volume, encoding: read.encoding.id, number: read.number)
         let pool = host.directory(of: id).map { directories.all[$0].disk } ?? directories.shared
         return await pool.attempt { [host] in try host.read(read) }
     }
 
     /// Deletes the shards of every volume of a collection; blocks.
-    func deleteCollection(_ name: String) throws(StepError) {
+    package func deleteCollection(_ name: String) throws(StepError) {
         try unconverted.deleteCollection(name)
         for shard in host.shards.all where shard.collection.isExactly(name) {
             _ = try host.perform(.remove(shard.id, nonce: shard.nonce))

@@ -1,10 +1,10 @@
 import Model
-import ReplicaControl
+package import ReplicaControl
 
 /// Counts the volume slots that shards take, and the space that replacing them would need.
 ///
 /// With k data shards, each takes 1/k of a slot.
-struct ShardSlots {
+package struct ShardSlots {
     /// The parts of a slot.
     ///
     /// A shard's share is rounded down, so that k shards fit into one slot.
@@ -15,9 +15,11 @@ struct ShardSlots {
     /// The total size of each encoding's shards, by directory.
     private var sizes: [Int: [EncodingID: Int64]] = [:]
 
+    package init() {}
+
     /// Counts the changes, and returns the whole slots taken and the size of the largest encoding,
     /// for each directory that had any.
-    mutating func update(to shards: ShardTable) -> [Int: (slots: Int, largestSet: UInt64)] {
+    package mutating func update(to shards: ShardTable) -> [Int: (slots: Int, largestSet: UInt64)] {
         let (changed, removed) = shards.changes(since: counted)
         var directories: Set<Int> = []
         for id in changed.map(\.id) + removed {

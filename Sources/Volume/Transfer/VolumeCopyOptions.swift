@@ -1,7 +1,7 @@
-internal import ClusterClient
+import ClusterClient
 import Needles
 import Synchronization
-internal import VolumeCopy
+import VolumeCopy
 import WireMessages
 
 /// The options and progress of a `VolumeCopy` call, which makes this server fetch a volume.

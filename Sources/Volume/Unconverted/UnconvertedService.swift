@@ -1,18 +1,18 @@
 import Access
 import HTTPServer
 import Model
-import Needles
-import Platform
+package import Needles
+package import Platform
 import ReplicaControl
-import Shards
+package import Shards
 import Replication
 import Sockets
 
 /// Connects the reads and deletes of clients to the shards that SeaweedFS wrote.
-final class UnconvertedService: Sendable {
-    let host: UnconvertedHost
+package final class UnconvertedService: Sendable {
+    package let host: UnconvertedHost
     /// The threads that wait for other holders, which are never those that answer them.
-    let pool: WorkerPool
+    package let pool: WorkerPool
     private let directories: Directories
     private let locationCache: LocationCache
 
@@ -102,7 +102,7 @@ final class UnconvertedService: Sendable {
     ///
     /// If the file is a chunk manifest, `beforeManifest` is called first. It may throw to keep the
     /// file, or return the size to report.
-    func delete(
+    package func delete(
         _ mutation: Mutation, skipsCookie: Bool = false,
         beforeManifest: (StoredNeedle) async throws -> UInt64?
     ) async rethrows -> Mutation.Outcome? {

@@ -1,4 +1,3 @@
-import Replication
 import Bytes
 import FoundationEssentials
 import HTTPClient
@@ -7,27 +6,32 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
+import Replication
 
-extension VolumeService {
+/// The routes that list deleted files and restore them.
+struct UndeleteRoutes {
     /// The number of keys that one page of `/deleted` covers.
     private static let deletedPageKeys = 4096
+
+    let service: VolumeService
 
     /// Handles `POST /undelete?fid=…`.
     func undelete(_ request: HTTPRequest, _ exchange: Exchange) {
         guard request.method == .post else {
-            return respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
+            return service.respondEmpty(exchange, to: request, 405) { $0.add("Allow", "POST") }
         }
         let query = request.query
         guard let id = try? FileID(query["fid"] ?? "") else {
-            return respond(
+            return service.respond(
                 exchange, to: request, 400, error: "expected a file id such as fid=3,01637037d6")
         }
         guard Undelete.switches.allSatisfy({ [nil, "true", "false"].contains(query[$0]) }) else {
             let names = Undelete.switches.joined(separator: ", ")
-            return respond(exchange, to: request, 400, error: "\(names) must be true or false")
+            return service.respond(
+                exchange, to: request, 400, error: "\(names) must be true or false")
         }
         var undelete = Undelete(
-            service: self, id: id, isDryRun: query["dryRun"] == "true",
+            service: service, id: id, isDryRun: query["dryRun"] == "true",
             isLocal: query["local"] == "true", restoresChunks: query["chunks"] != "false")
         // A dry run normally checks that the volume is writable. A peer that only searches for the
         // file's newest version turns that off with `check=false`. Release 0.2 lacks the parameter,
@@ -52,13 +56,14 @@ extension VolumeService {
         guard let id = VolumeID(query["volume"] ?? ""), let first = NeedleKey(query["from"] ?? "0"),
             let within = UInt64(query["withinSeconds"] ?? "0")
         else {
-            return respond(
+            return service.respond(
                 exchange, to: request, 400,
                 error: "volume is required; it, from and withinSeconds are decimal numbers")
         }
-        guard let volume = store.volume(id) else {
-            return respond(
-                exchange, to: request, 404, error: writePath.forwarder.absence(of: id).description)
+        guard let volume = service.store.volume(id) else {
+            return service.respond(
+                exchange, to: request, 404,
+                error: service.writePath.forwarder.absence(of: id).description)
         }
         let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
         respondLater(request, exchange) { [self] json throws(Undelete.Failure) in
@@ -67,10 +72,12 @@ extension VolumeService {
                 // The index has deletion times only after its fingerprints (per-file hashes) have
                 // been computed.
                 if within > 0, volume.digest == nil {
-                    try await directories[volume].scan.run { try volume.prepareFingerprints() }
+                    try await service.directories[volume].scan.run {
+                        try volume.prepareFingerprints()
+                    }
                 }
-                page = try await directories.readers(of: id).run {
-                    try volume.deletedFiles(from: first, limit: VolumeService.deletedPageKeys)
+                page = try await service.directories.readers(of: id).run {
+                    try volume.deletedFiles(from: first, limit: Self.deletedPageKeys)
                 }
             } catch {
                 throw Undelete.Failure(status: error.isTemporary ? 503 : 500, text: "\(error)")
@@ -95,10 +102,10 @@ extension VolumeService {
             var json = JSONWriter(pretty: request.wantsPretty)
             do throws(Undelete.Failure) {
                 try await body(&json)
-                exchange.hop { [json] in self.respond(exchange, to: request, 200, json: json) }
+                exchange.hop { [json] in service.respond(exchange, to: request, 200, json: json) }
             } catch {
                 exchange.hop {
-                    self.respond(
+                    service.respond(
                         exchange, to: request, HTTPStatus(error.status), error: error.text,
                         retryAfter: error.status == 503 ? 1 : nil)
                 }

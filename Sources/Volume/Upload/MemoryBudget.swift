@@ -7,7 +7,7 @@ import Synchronization
 /// arriving takes what is spare, and goes to a spool otherwise. So no upload waits for a client.
 ///
 /// Reservations that do not fit wait in a FIFO queue, bounded by ``waitersLimit`` and ``timeout``.
-final class MemoryBudget: Sendable {
+package final class MemoryBudget: Sendable {
     /// The default capacity; with several directories, each gets half of this.
     static let defaultBytes = 96 << 20
     /// The largest ``headroom``.
@@ -35,7 +35,7 @@ final class MemoryBudget: Sendable {
         var waiters: [Waiter] = []
     }
 
-    let capacity: Int
+    package let capacity: Int
     /// The reserve for complete uploads: one that is still arriving must leave this much free.
     let headroom: Int
     private let state = Mutex(State())
@@ -46,7 +46,7 @@ final class MemoryBudget: Sendable {
     }
 
     /// The number of bytes currently reserved.
-    var used: Int { state.withLock { $0.used } }
+    package var used: Int { state.withLock { $0.used } }
 
     /// Reserves `bytes`, waiting if necessary, and then calls `start(true)` on `loop`.
     ///

@@ -1,5 +1,5 @@
 import Replication
-import HTTPServer
+package import HTTPServer
 import Model
 import Needles
 import Platform
@@ -8,10 +8,10 @@ import ReplicaControl
 extension WriteHandler {
     /// The error for a manifest (a large file's chunk list): a batch delete would orphan the
     /// chunks.
-    static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
+    package static let manifestInBatch = "ChunkManifest: not allowed in batch delete mode."
 
     /// Handles `/delete?fid=…&fid=…`: deletes many files and reports a result for each.
-    func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
+    package func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
         let (ids, inputEnd) = (request.query.all("fid"), exchange.inputEnd)
         Task {
             var json = JSONWriter(pretty: request.wantsPretty)

@@ -1,12 +1,12 @@
-import HTTPServer
+package import HTTPServer
 import Platform
-import Replication
+package import Replication
 
 /// Detects whether the client of a write or delete has given up.
 ///
 /// A client that has timed out may send a newer write or delete, which the abandoned request must
 /// not overwrite. So ``hasGivenUp`` is checked before a change is started, retried or forwarded.
-struct ChangeClient: Sendable {
+package struct ChangeClient: Sendable {
     /// How long a request may wait before end-of-stream from its client counts as a disconnect.
     ///
     /// End-of-stream alone is no proof: a client may close its sending side and still expect a
@@ -15,7 +15,7 @@ struct ChangeClient: Sendable {
     /// The time after which any client counts as gone; a partition or proxy can hide a disconnect.
     private static let limit = Duration.seconds(30)
 
-    static let refusal = ChangeError.busy("the change has waited too long, try again")
+    package static let refusal = ChangeError.busy("the change has waited too long, try again")
 
     private let inputEnd: InputEnd?
     private let stopwatch = Stopwatch()
@@ -26,10 +26,10 @@ struct ChangeClient: Sendable {
     ///
     /// `inputEnd` signals end-of-stream from the client. If it is `nil`, the client counts as gone
     /// only after `limit`.
-    init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
+    package init(_ inputEnd: InputEnd? = nil) { self.inputEnd = inputEnd }
 
     /// Starts watching the client of a fully received request; called on the request's event loop.
-    init(_ exchange: Exchange) {
+    package init(_ exchange: Exchange) {
         inputEnd = exchange.inputEnd
         guard exchange.wasDelayed else { return }
         wasDelayed = true

@@ -1,10 +1,10 @@
 import HTTPClient
-import Model
+package import Model
 import Needles
-import Replication
+package import Replication
 
 /// Forwards a fully received write or delete when the local replica is absent or is not a member.
-struct ChangeForwarder: Sendable {
+package struct ChangeForwarder: Sendable {
     let store: VolumeStore
     let locationCache: LocationCache
     let peers: PeerClient
@@ -47,7 +47,7 @@ struct ChangeForwarder: Sendable {
     }
 
     /// Returns the error for a change of a volume that is not open on this server.
-    func absence(of id: VolumeID) -> ChangeError {
+    package func absence(of id: VolumeID) -> ChangeError {
         switch store.lookup(id) {
         case .open, .opening: .busy("volume \(id) is loading, try again")
         case .failed(let reason):
@@ -60,7 +60,7 @@ struct ChangeForwarder: Sendable {
 
     /// Like ``absence(of:)``, but returns "no such volume" only if the master does not know the
     /// volume either.
-    func confirmedAbsence(of id: VolumeID) async -> ChangeError {
+    package func confirmedAbsence(of id: VolumeID) async -> ChangeError {
         let absence = absence(of: id)
         guard case .local = absence, await !locationCache.isUnknown(id) else { return absence }
         return .busy("volume \(id) is not on \(address.url), try again")

@@ -1,11 +1,11 @@
-import HTTPServer
-import Model
-import Needles
-import Replication
+package import HTTPServer
+package import Model
+package import Needles
+package import Replication
 
 /// A write or delete of one file, with its complete body; the input of the ``WritePath``.
-struct Mutation: Sendable {
-    enum Kind: Sendable {
+package struct Mutation: Sendable {
+    package enum Kind: Sendable {
         case put(NeedleContent)
         case delete
         /// Changes nothing, and succeeds only if every member could take a delete now.
@@ -13,7 +13,7 @@ struct Mutation: Sendable {
     }
 
     /// The sender of a change, which determines how the change is replicated.
-    enum Origin: Sendable {
+    package enum Origin: Sendable {
         /// A client, whose request was forwarded `hops` times; this server replicates the change.
         case client(hops: Int)
         /// A server that replicates the change in compatibility mode; see ``ChangeVersions``.
@@ -24,7 +24,7 @@ struct Mutation: Sendable {
         case member(ChangeStamp)
     }
 
-    typealias Outcome = ChangeOutcome<ChangeReceipt>
+    package typealias Outcome = ChangeOutcome<ChangeReceipt>
 
     /// The header that carries ``isRepeated`` when a change is forwarded.
     static let repeatedHeader: StaticString = "x-change-repeated"
@@ -34,13 +34,13 @@ struct Mutation: Sendable {
     static let appendedHeader: StaticString = "x-change-appended"
 
     let id: FileID
-    var kind: Kind
-    var origin = Origin.client(hops: 0)
+    package var kind: Kind
+    package var origin = Origin.client(hops: 0)
     /// Detects whether the waiting client has given up; if `nil`, the change is never abandoned.
-    var client: ChangeClient?
+    package var client: ChangeClient?
     /// The preconditions on the existing file, such as `If-Match`.
-    var conditions: ConditionalRequest?
-    var forcesSync = false
+    package var conditions: ConditionalRequest?
+    package var forcesSync = false
     /// The file's original append time, in Unix nanoseconds.
     ///
     /// Hint replay sets it for a file with a TTL, so that the replay does not extend the file's
@@ -56,13 +56,13 @@ struct Mutation: Sendable {
     var sentName: String?
     var sentMime: String?
 
-    init(_ kind: Kind, _ id: FileID) {
+    package init(_ kind: Kind, _ id: FileID) {
         self.id = id
         self.kind = kind
     }
 
     /// Creates a change from the request of a client, or of a replica in compatibility mode.
-    init(_ kind: Kind, _ id: FileID, _ request: HTTPRequest, _ query: Query?) {
+    package init(_ kind: Kind, _ id: FileID, _ request: HTTPRequest, _ query: Query?) {
         self.init(kind, id)
         guard query?["type"] != "replicate" else {
             origin = .replica(version: ChangeVersions.version(of: request))

@@ -1,12 +1,12 @@
 import Replication
 import Access
-import HTTPClient
-import Model
+package import HTTPClient
+package import Model
 import Platform
-import Sockets
+package import Sockets
 
 /// Signs writes and deletes, and sends them to other volume servers.
-final class PeerClient: Sendable {
+package final class PeerClient: Sendable {
     let http: HTTPClient
     let loops: Loops
     private let access: AccessControl
@@ -20,7 +20,7 @@ final class PeerClient: Sendable {
     }
 
     /// Returns the token that lets this server change a file on a peer, or `nil` without a signing key.
-    func writeToken(_ id: FileID) -> String? {
+    package func writeToken(_ id: FileID) -> String? {
         access.policy.writeTokens.sign(id.description, for: .server)
     }
 
@@ -52,7 +52,7 @@ final class PeerClient: Sendable {
     }
 
     /// Builds a request on an event loop and sends it from there.
-    func call(_ request: @escaping @Sendable (Loop) -> ClientRequest) async -> Result<
+    package func call(_ request: @escaping @Sendable (Loop) -> ClientRequest) async -> Result<
         ClientResponse, ClientError
     > {
         let loop = loops.next()

@@ -1,6 +1,6 @@
 import Bytes
 import FoundationEssentials
-import HTTPClient
+package import HTTPClient
 import HTTPServer
 import Model
 import Needles
@@ -12,7 +12,7 @@ import Sockets
 ///
 /// SeaweedFS understands the request too. The body is raw (just the file's bytes) if that preserves
 /// all metadata, and otherwise a multipart form.
-struct ReplicaUpload: Sendable {
+package struct ReplicaUpload: Sendable {
     /// The source of the file's data.
     enum Body: Sendable {
         case bytes(ByteBuffer)
@@ -239,7 +239,7 @@ struct ReplicaUpload: Sendable {
     }
 
     /// Returns the error message of a response, falling back to its status.
-    static func reason(_ response: ClientResponse) -> String {
+    package static func reason(_ response: ClientResponse) -> String {
         struct Failure: Decodable { var error: String? }
         let data = Data(response.body.readableBytesView.prefix(4096))
         let text = (try? JSONDecoder().decode(Failure.self, from: data))?.error ?? ""

@@ -11,13 +11,13 @@ import Sockets
 ///
 /// It has no mutable state. Methods that take an `Exchange` are called on that request's event
 /// loop.
-final class WriteHandler: Responder, Sendable {
+package final class WriteHandler: Responder, Sendable {
     let path: WritePath
-    let configuration: VolumeConfiguration
+    package let configuration: VolumeConfiguration
     let counters: Counters
     /// Rotates uploaded photos; `nil` if image processing is disabled.
     let images: ImageProcessor?
-    let serverHeader: String
+    package let serverHeader: String
     /// The preformatted header lines of an ``UploadResponse``.
     let uploadLines: [UInt8]
     /// The same lines for a request with an `Origin` header.

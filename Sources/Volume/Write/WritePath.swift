@@ -1,8 +1,8 @@
-import Model
-import Needles
+package import Model
+package import Needles
 import Platform
-import Replication
-import Sockets
+package import Replication
+package import Sockets
 
 /// Applies and replicates every write and delete, whether it arrived over HTTP or gRPC.
 ///
@@ -15,12 +15,12 @@ import Sockets
 /// | From a client, volume not here | ``ChangeForwarder`` |
 /// | From a member of an epoch | `ReplicaHost` |
 /// | From a server or tool without an epoch | ``CompatibilityReplicator`` |
-final class WritePath: Sendable {
+package final class WritePath: Sendable {
     let store: VolumeStore
     let directories: Directories
     let replicas: ReplicaHost
     let compatibility: CompatibilityReplicator
-    let forwarder: ChangeForwarder
+    package let forwarder: ChangeForwarder
     let peers: PeerClient
     let unconverted: UnconvertedService
     let instruments: Instruments
@@ -44,7 +44,7 @@ final class WritePath: Sendable {
     ///
     /// Called on any thread; `completion` is called once, on `loop`. Deleting a file that no
     /// replica has succeeds, with `nil` as the ``ChangeReceipt/deletedSize``.
-    func submit(
+    package func submit(
         _ mutation: Mutation, to volume: Volume, on loop: Loop,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
@@ -76,7 +76,7 @@ final class WritePath: Sendable {
     /// Looks up the change's volume, submits the change, and waits for the outcome.
     ///
     /// A client's change is forwarded if the volume is not on this server.
-    func submit(_ mutation: Mutation) async -> Mutation.Outcome {
+    package func submit(_ mutation: Mutation) async -> Mutation.Outcome {
         let id = mutation.id.volume
         if mutation.isFromClient { await compatibility.pause.waitUntilResumed(id) }
         switch store.lookup(id) {
@@ -114,7 +114,8 @@ final class WritePath: Sendable {
     /// SeaweedFS filers send the same batch to all replicas at once, and routing these duplicate
     /// deletes through one server runs them in sequence. If every server replicated the delete
     /// itself, the deletes would conflict and need retries.
-    func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async -> Mutation.Outcome
+    package func deleteThroughFirstReplica(_ mutation: Mutation, _ volume: Volume) async
+        -> Mutation.Outcome
     {
         let id = mutation.id
         guard let first = await compatibility.firstReplica(of: volume) else {
@@ -130,7 +131,7 @@ final class WritePath: Sendable {
     }
 
     /// Waits until the local replica is known to be current; returns an error if it may be stale.
-    func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
+    package func awaitCurrent(_ id: FileID, in volume: Volume) async -> ChangeError? {
         guard replicas.readRule(of: volume) != .local,
             case .failure(let error) = await submit(Mutation(.check, id))
         else { return nil }

@@ -62,7 +62,8 @@ import Testing
         configuration.port = try FreePorts.pair().master
         configuration.volumeSizeLimitMB = 64
         let master = try await MasterService.start(
-            configuration, loops: .shared, remoteLoops: .shared, logger: silent)
+            configuration, admin: MasterAdminRoutes.self, loops: .shared, remoteLoops: .shared,
+            logger: silent)
         let result: Result<Void, any Error>
         do {
             result = .success(

@@ -67,7 +67,7 @@ import ReplicaControl
         configuration.dataCenter = "dc7"
         configuration.rack = "r7"
         return try await VolumeService.start(
-            configuration, loops: .shared, master: master,
+            configuration, loops: .shared, master: master, admin: VolumeAdminRoutes.self,
             logger: logger)
     }
 

@@ -52,7 +52,8 @@ struct MasterPart: Sendable {
         let loops = Loops(count: max(1, process.threads / 2))
         do {
             let service = try await MasterService.start(
-                configuration, loops: loops, remoteLoops: context.loops,
+                configuration, admin: MasterAdminRoutes.self, loops: loops,
+                remoteLoops: context.loops,
                 logger: context.logger
             ) { code, message in
                 guard code != 78 else { return context.fail(.state(message)) }
@@ -69,7 +70,7 @@ struct MasterPart: Sendable {
                 context.logger.warning(
                     "\(settings.directory) is on \(kind): \(NetworkFileSystem.danger)")
             }
-            context.metrics.add("master") { await service.write(to: &$0) }
+            context.metrics.add("master") { await MasterMetrics(service).write(to: &$0) }
             let own = HostPort(host: service.advertisedHost, port: service.port)
             let push = settings.metricsGateway.map { gateway in
                 MetricsPush(part: "master", instance: "\(own)", context).start { gateway }

@@ -60,7 +60,8 @@ struct VolumePart: Sendable {
                 loops: context.loops)
             configuration.store.recalledDirectories = await recall.records(for: configuration.store)
             let service = try await VolumeService.start(
-                configuration, loops: context.loops, master: link, logger: context.logger)
+                configuration, loops: context.loops, master: link, admin: VolumeAdminRoutes.self,
+                logger: context.logger)
             if let width = settings.offsetWidth { service.store.tell(width) }
             let recoverySeconds = (ContinuousClock.now - began) / .seconds(1)
             for line in service.store.startReport.dropFirst() { context.logger.debug("\(line)") }
@@ -68,7 +69,7 @@ struct VolumePart: Sendable {
             link.open(grpcPort: remote.port)
             service.reportSoon()
             context.metrics.add("volumeServer") { text in
-                await service.write(to: &text)
+                await VolumeMetrics(service).write(to: &text)
                 text.counter(
                     "SeaweedFS_volumeServer_master_disconnections", "Heartbeat streams that broke."
                 ) {

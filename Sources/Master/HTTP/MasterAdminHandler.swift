@@ -1,0 +1,23 @@
+package import HTTPClient
+package import HTTPServer
+
+/// Serves the routes that administer and report; `MasterAPI` implements it.
+///
+/// ``MasterHandler`` has authorized each request, and has forwarded those that need the leader.
+package protocol MasterAdminHandler: AnyObject, Sendable {
+    /// Creates a handler that reaches the other masters through `client`.
+    init(core: MasterCore, client: HTTPClient)
+
+    /// Serves a route from this master's own state.
+    func serveLocal(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange)
+
+    /// Serves a route of the leader.
+    func administer(
+        _ route: Route, _ parameters: Parameters, _ request: HTTPRequest, _ exchange: Exchange)
+
+    /// Serves a page or the report, which may show cookies only to an administrator.
+    func show(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool)
+
+    /// Responds to a caller who may not look up files.
+    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange)
+}

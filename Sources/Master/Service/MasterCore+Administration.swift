@@ -1,0 +1,145 @@
+import Access
+package import Allocation
+package import Cluster
+import Log
+package import Metrics
+package import Model
+package import Raft
+import ReplicaControl
+import Synchronization
+
+// `MasterAPI` gets these snapshots and operations instead of the lock and the consensus.
+extension MasterCore {
+    // MARK: Snapshots
+
+    /// The cached view of all masters, with the current Raft log indexes and timings.
+    ///
+    /// Those values change without a notification, so they are read again here. If the term or
+    /// leader has also changed, the cached view is returned as it is, to stay consistent.
+    package var currentMasters: MastersView {
+        var view = masters.view
+        let raftStatus = consensus.raftStatus
+        if raftStatus.hasSameRoles(as: view.raftStatus) { view.raftStatus = raftStatus }
+        return view
+    }
+
+    /// The largest volume id in use, as far as this master knows.
+    package var largestVolumeID: VolumeID {
+        shared.withLock { $0.leader == nil ? nil : $0.topology.acceptedVolumeID }
+            ?? consensus.state.maxVolumeID
+    }
+
+    package var leaderView: LeaderView? {
+        let hashes = KeyHashes(write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
+        return shared.withLock { LeaderView($0, keyHashes: hashes) }
+    }
+
+    package func requireLeader() throws(Refusal) -> LeaderView {
+        guard let view = leaderView else { throw .lostLeadership }
+        return view
+    }
+
+    /// Returns the leader's state, or throws while a new leader waits for servers to reconnect.
+    ///
+    /// Until every server has sent a heartbeat, a healthy volume can appear to be lost.
+    package func requireWarmLeader() throws(Refusal) -> LeaderView {
+        let view = try requireLeader()
+        guard let seconds = view.secondsLeft else { return view }
+        throw Refusal(503, "\(AssignRefusal.warmingUp(seconds: seconds))")
+    }
+
+    /// A copy of the scheduler; `nil` on a follower.
+    package var scheduler: Scheduler? { shared.withLock { $0.leader?.scheduler } }
+
+    package var replicatedState: MasterState { consensus.state }
+
+    /// The replicated catalog, or the one in the leader's memory until that is enabled.
+    package var newestCatalog: Catalog {
+        let stored = consensus.state.catalog
+        return stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
+    }
+
+    package var raftStatus: ConsensusStatus { consensus.raftStatus }
+
+    package var commitTimes: Durations { consensus.commitTimes }
+
+    /// The problems detected between this master and its peers.
+    package var peerIssues: [PeerIssue] { consensus.peerIssues }
+
+    /// What this master would tell a leader about its directory.
+    package var ownReport: FollowerPoll.Report {
+        FollowerPoll.Report(address: advertised, directoryProblem: directoryProblem.withLock { $0 })
+    }
+
+    package var requestCounts: (assigned: UInt64, lookedUp: UInt64) {
+        shared.withLock { ($0.assigned, $0.lookedUp) }
+    }
+
+    package var watcherOverflows: EventCounter { shared.withLock { $0.watchers.overflows } }
+
+    /// Returns why there is no room for this many new replicas, if that is so.
+    package func shortage(for replicas: Int, _ diskType: String) -> String? {
+        shared.withLock { $0.shortage(for: replicas, diskType) }
+    }
+
+    // MARK: Operations
+
+    package func requestBalance() {
+        change { shared in
+            shared.leader?.scheduler.requestBalance()
+            shared.stateVersion += 1
+        }
+    }
+
+    /// Returns the settings that a request gets under its rule.
+    package func layout(for request: RequestedLayout) -> LayoutKey {
+        request.key(
+            under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })
+    }
+
+    package func raiseVolumeID(to id: VolumeID) async throws(ProposalError) {
+        var known = consensus.state.maxVolumeID
+        while known < id {
+            known += min(id - known, MasterState.volumeIDJump)
+            let result = try await consensus.propose(.raiseMaxVolumeID(known))
+            if case .maxVolumeID(let max) = result { change { $0.topology.accept(max) } }
+        }
+    }
+
+    /// Returns the servers on which a plan would create a volume, without reserving them.
+    package func previewPlacement(_ plan: GrowthPlan) throws(Refusal) -> [String] {
+        let (nodes, refusal) = shared.withLock { shared -> ([String], String?) in
+            let (volumes, refusal) = shared.place(plan, count: 1, now: .now)
+            let keys = volumes.first?.servers ?? []
+            for key in keys { shared.topology.withServer(key) { $0.release(plan.layout.diskType) } }
+            return (
+                keys.compactMap { shared.topology.server($0)?.address.long },
+                refusal.map { "\($0)" }
+            )
+        }
+        if let refusal { throw Refusal(406, refusal) }
+        return nodes
+    }
+
+    /// Returns `false` if another request has changed the rules meanwhile.
+    package func commit(_ new: CollectionRule, replacing old: CollectionRule) async throws(Refusal)
+        -> Bool
+    {
+        guard let environment = shared.withLock({ $0.leader?.environment }) else {
+            throw .lostLeadership
+        }
+        switch await environment.commit([.replaceRule(old, with: new)])[0] {
+        case .failure(let error):
+            throw Refusal(
+                error.kind == .refused ? 406 : 503, error.description, cause: CauseName(error.kind))
+        case .success(.conflict), .success(.full): return false
+        case .success(.applied):
+            logger.info(
+                "the rule of a collection was changed",
+                metadata: [
+                    "collection": "\(new.name.text)", "from": "\(old.flags)", "to": "\(new.flags)",
+                ])
+            return true
+        }
+    }
+}

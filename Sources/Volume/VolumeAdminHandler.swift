@@ -1,0 +1,9 @@
+package import HTTPServer
+
+/// Serves the paths that name no file; `VolumeAPI` implements it.
+package protocol VolumeAdminHandler: Sendable {
+    init(service: VolumeService)
+
+    /// Handles a request for a fixed path, or returns `false` for any other path.
+    func handle(_ request: HTTPRequest, _ exchange: Exchange) -> Bool
+}
