@@ -58,9 +58,9 @@ let package = Package(
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
-                "LMDB", "Log", "Master", "MasterClient", "Metrics", "Model", "Needles", "PeerCalls",
-                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Security",
-                "Sockets", "StorageCommands", "Volume", "VolumeCopy",
+                "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Model", "Needles",
+                "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
+                "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
             ]),
         library(
             "Commands/StorageCommands",
@@ -80,6 +80,23 @@ let package = Package(
             "Commands/CommandSupport",
             ["AdminClient", "ClusterClient", "Flags", "Log", "Model", "Platform", "ReplicaControl"]),
 
+        // MARK: Administration
+        library(
+            "Admin/MasterAPI",
+            [
+                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
+                "HTTPServer", "Log", "Master", "Metrics", "Model", "Pages", "PeerCalls", "Platform",
+                "RPC", "Raft", "ReplicaControl", "Sockets",
+            ]),
+        library(
+            "Admin/VolumeAPI",
+            [
+                "Access", "Bytes", "ClusterClient", "Erasure", "HTTPClient", "HTTPServer", "Images",
+                "Log", "MasterClient", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets", "Volume",
+                "VolumeCopy", "WireMessages",
+            ]),
+
         // MARK: Servers and clients
         library(
             "Master",
@@ -91,10 +108,9 @@ let package = Package(
         library(
             "Volume",
             [
-                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
-                "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
-                "Sockets", "VolumeCopy", "WireMessages",
+                "Access", "Bytes", "CGzip", "Digests", "Erasure", "HTTPClient", "HTTPServer",
+                "Images", "Log", "Metrics", "Model", "Needles", "Pages", "PeerCalls", "Platform",
+                "RPC", "ReplicaControl", "Replication", "Shards", "Sockets", "WireMessages",
             ]),
         library(
             "Commands/Backup",
@@ -231,9 +247,9 @@ let package = Package(
             "MasterTests",
             [
                 "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Log", "Master", "MasterClient", "Model", "Pages", "PeerCalls",
-                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets",
-                "TestSupport", "WireMessages",
+                "HTTPServer", "Log", "Master", "MasterAPI", "MasterClient", "Model", "Pages",
+                "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
+                "Sockets", "TestSupport", "WireMessages",
             ]),
         tests("MetricsTests", ["Metrics"]),
         tests("ModelTests", ["Model"]),
@@ -281,7 +297,7 @@ let package = Package(
                 "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Log",
                 "MasterClient", "Model", "Needles", "PeerCalls", "Platform", "RPC",
                 "ReplicaControl", "Replication", "Shards", "Sockets", "TestSupport", "Volume",
-                "VolumeCopy", "WireMessages",
+                "VolumeAPI", "VolumeCopy", "WireMessages",
             ]),
         tests(
             "WeedTests",

@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 /// How a leader turns the catalog on, and takes over from an earlier release.
 @Suite(.timeLimit(.minutes(2))) struct CatalogUpgradeTests {

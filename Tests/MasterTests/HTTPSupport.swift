@@ -8,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 /// An answer as it came.
 struct Response: Sendable {

@@ -10,6 +10,7 @@ import Testing
 import WireMessages
 
 @testable import Master
+@testable import MasterAPI
 @testable import RPC
 
 extension Topology {

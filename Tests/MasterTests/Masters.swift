@@ -4,6 +4,7 @@ import Sockets
 import ReplicaControl
 
 @testable import Master
+@testable import MasterAPI
 
 /// Two masters over real connections; who leads is what the test says.
 struct Masters {

@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 @Suite("The page says first whether files are safe")
 struct PageTests {

@@ -4,6 +4,7 @@ import Platform
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 @Suite struct FormTests {
     @Test(arguments: [

@@ -7,6 +7,7 @@ import Testing
 import WireMessages
 
 @testable import Master
+@testable import MasterAPI
 
 @Suite(.timeLimit(.minutes(2))) struct ProblemReportTests {
     @Test(arguments: ["reworded", "not used, not served, and it is unavailable"])

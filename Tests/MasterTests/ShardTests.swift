@@ -10,6 +10,7 @@ import Testing
 import WireMessages
 
 @testable import Master
+@testable import MasterAPI
 
 extension Encoding {
     /// Returns a complete 4+2 encoding.

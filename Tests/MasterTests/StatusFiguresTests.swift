@@ -6,6 +6,7 @@ import ReplicaControl
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 /// The fake server has one file in every volume, with key 1.
 extension FakeServer {

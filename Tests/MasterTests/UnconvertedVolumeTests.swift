@@ -6,6 +6,7 @@ import ReplicaControl
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 /// The leader's view of volumes that are still in SeaweedFS's shards.
 @Suite(.timeLimit(.minutes(2))) struct UnconvertedVolumeTests {

@@ -3,6 +3,7 @@ import Pages
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 @Suite(.timeLimit(.minutes(2))) struct UnplacedDefaultsTests {
     @Test func aDefaultThatLacksServersIsReportedBeforeAnyUpload() async throws {

@@ -65,20 +65,20 @@ class Description(unittest.TestCase):
         self.assertEqual(described("master"), {(path, permissions(enum)[name]) for path, name in routes.items()})
 
     def test_routes_and_permissions_of_the_volume_server(self) -> None:
-        enum = body(source("Volume"), "enum FixedRoute")
+        enum = body(source("Admin/VolumeAPI"), "enum FixedRoute")
         # `VolumeRoutes` matches these paths without a table.
         others = {("/", "anyone"), ("/{volume}/{key}/{name}", "read"), *(("/{fid}", name) for name in ["anyone", "read", "write"])}
         self.assertEqual(described("volume"), others | {(path, permissions(enum)[name]) for name, path in cases(enum).items()})
 
     def test_query_parameters(self) -> None:
-        code = source("Master", "Volume", "Support/Images", "Support/Pages")
+        code = source("Master", "Volume", "Admin", "Support/Images", "Support/Pages")
         for server, module, pattern in [
             ("master", "Master", r'\b(?:(?:parameters|query|self)(?:\[|\.all\()|number\(|parameters, )"(\w+)"'),
             ("volume", "Volume", r'\b(?:query\??(?:\[|\.all\()|first\()"(\w+)"'),
         ]:
             parameters = [resolve(one) for *_, operation in operations(DOCUMENT, server) for one in operation.get("parameters", [])]
             names = {one["name"] for one in parameters if one["in"] == "query"}
-            used = set(re.findall(pattern, source(module)))
+            used = set(re.findall(pattern, source(module, f"Admin/{module}API")))
             self.assertIn("ttl", used)
             if server == "master":
                 used |= set(cases(body(source("Support/Model"), "struct CollectionRule", "enum Field")))
@@ -90,7 +90,7 @@ class Description(unittest.TestCase):
         requests = {"UploadForm", "ChunkManifest", "Chunk"}
         names = {field for name in schemas.keys() - requests for field in schemas[name].get("properties", {})}
         pattern = r'\.(?:field|key|object|array|list)\(\s*"(\w+)"'
-        written = set(re.findall(pattern, source("Master", "Volume", "Protocol/ReplicaControl")))
+        written = set(re.findall(pattern, source("Master", "Volume", "Admin", "Protocol/ReplicaControl")))
         self.assertIn("fid", written)
         self.assertEqual(written - names, set())
         self.assertEqual(names - set(re.findall(r'"(\w+)"', source("."))), set())

@@ -5,6 +5,7 @@ import Testing
 
 @testable import RPC
 @testable import Volume
+@testable import VolumeAPI
 
 extension VolumeConfiguration {
     mutating func restrict(

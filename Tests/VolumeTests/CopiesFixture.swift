@@ -10,6 +10,7 @@ import TestSupport
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// A master that says what a test wants, and counts the questions.
 final class ScriptedMaster: FakeMaster, ShardLocator {

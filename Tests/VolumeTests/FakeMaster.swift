@@ -6,6 +6,7 @@ import ReplicaControl
 import Synchronization
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// A master in memory, which by default accepts every report, knows no volume and has no catalog.
 protocol FakeMaster: MasterPeer {

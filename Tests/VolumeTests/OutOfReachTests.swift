@@ -6,6 +6,7 @@ import Testing
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite("Volumes that may lie in a directory that cannot be used")
 struct OutOfReachTests {

@@ -6,6 +6,7 @@ import ReplicaControl
 
 @testable import Needles
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite("The page of a volume server")
 struct PageTests {

@@ -9,6 +9,7 @@ import Testing
 
 @testable import Needles
 @testable import Volume
+@testable import VolumeAPI
 
 /// The periodic work and the listing of a server, which must not depend on visiting all volumes.
 @Suite(.timeLimit(.minutes(2))) struct ReportedVolumesTests {

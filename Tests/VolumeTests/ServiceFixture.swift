@@ -7,6 +7,7 @@ import Synchronization
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// A volume server on a free port with an empty directory, for one test.
 struct ServiceFixture {

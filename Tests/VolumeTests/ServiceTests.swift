@@ -8,6 +8,7 @@ import Testing
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite struct ServiceTests {
     @Test func fixedPaths() async throws {

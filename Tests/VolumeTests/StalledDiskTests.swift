@@ -8,6 +8,7 @@ import Testing
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite(.timeLimit(.minutes(3))) struct StalledDiskTests {
     private let disk = StallingDisk()

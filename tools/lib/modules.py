@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 FORBIDDEN = {
     # What stores no files must not wait for the engine to build.
     "Master": {"Needles"},
+    "MasterAPI": {"Needles"},
     "ClusterClient": {"Needles"},
     # Commands need the words of reports, but not the scheduler.
     "AdminClient": {"Needles", "Cluster"},

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Master
+@testable import MasterAPI
 
 /// Volume servers and tools of the Go original with this master.
 @Suite(.requires(.seaweedFS), .serialized) struct GoPeersTests {

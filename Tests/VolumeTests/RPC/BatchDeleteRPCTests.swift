@@ -7,6 +7,7 @@ import Testing
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite("Batches of deletes", .timeLimit(.minutes(2)))
 struct BatchDeleteRPCTests {

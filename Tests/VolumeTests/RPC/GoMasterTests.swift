@@ -11,6 +11,7 @@ import Testing
 import ReplicaControl
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// Our volume server under a master of the Go original, over gRPC alone.
 @Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(5))) struct GoMasterTests {

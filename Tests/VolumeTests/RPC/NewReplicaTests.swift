@@ -8,6 +8,7 @@ import ReplicaControl
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite("Changes that pass a new replica by", .timeLimit(.minutes(2)))
 struct NewReplicaTests {

@@ -9,6 +9,7 @@ import ReplicaControl
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// What an operator's commands ask of a volume server.
 @Suite(.timeLimit(.minutes(2))) struct OperatorTests {

@@ -9,6 +9,7 @@ import Testing
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// Copies and deletions by tools, on a server whose leader has a catalog.
 @Suite(.timeLimit(.minutes(2))) struct ToolMembershipTests {

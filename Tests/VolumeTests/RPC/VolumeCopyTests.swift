@@ -8,6 +8,7 @@ import ReplicaControl
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite(.timeLimit(.minutes(2))) struct VolumeCopyTests {
     typealias Remote = VolumeRPCTests.Remote

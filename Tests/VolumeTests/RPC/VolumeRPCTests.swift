@@ -11,6 +11,7 @@ import ReplicaControl
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// The methods of a volume server.
 typealias Pb = VolumeServerPb_VolumeServer

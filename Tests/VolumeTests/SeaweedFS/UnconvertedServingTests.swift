@@ -10,6 +10,7 @@ import Testing
 import WireMessages
 
 @testable import Volume
+@testable import VolumeAPI
 
 @Suite struct UnconvertedServingTests {
     private typealias Methods = VolumeServerPb_VolumeServer

@@ -9,6 +9,7 @@ import Synchronization
 import Testing
 
 @testable import Volume
+@testable import VolumeAPI
 
 /// Four servers with gRPC ports.
 ///

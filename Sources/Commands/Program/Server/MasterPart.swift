@@ -2,6 +2,7 @@ internal import ClusterClient
 internal import CommandSupport
 internal import Log
 internal import Master
+internal import MasterAPI
 internal import Model
 internal import Platform
 internal import Raft

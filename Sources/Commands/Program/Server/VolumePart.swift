@@ -10,6 +10,7 @@ internal import MasterClient
 internal import PeerCalls
 internal import RPC
 internal import Volume
+internal import VolumeAPI
 
 /// The running volume server of a process, with its gRPC server, master link and background tasks.
 struct VolumePart: Sendable {

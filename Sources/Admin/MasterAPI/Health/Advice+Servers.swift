@@ -1,0 +1,267 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// The health issues of volume servers, their directories and drains.
+extension Advice {
+    var servers: [HealthIssue] {
+        [
+            identityConflicts, writeKeyMismatches, readKeyMismatches, peerFailures, duplicates,
+            silentServers, failedDisks, damage,
+            directories,
+            fullDisks, absentServers,
+        ].compactMap(\.self)
+    }
+
+    /// Returns the issues of servers that affect the replicas of one volume.
+    func servers(of volume: VolumeHealth) -> [HealthIssue] {
+        let isDamaged = volume.has(.damaged) || volume.has(.incomplete)
+        let isReadOnly = volume.has(.readOnly)
+        return [
+            volume.has(.peerFailure) ? peerFailures : nil, silentServers, isDamaged ? damage : nil,
+            isReadOnly ? directories : nil,
+        ].compactMap(\.self)
+    }
+
+    private var identityConflicts: HealthIssue? {
+        guard !view.identityConflicts.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, "Two volume servers claim the same id or directory",
+            reasons: view.identityConflicts.limited,
+            remedy:
+                "The one that connected first is used, even if it is the older copy. Stop the one "
+                + "whose files are outdated. If both have taken changes, give one an id of its own by "
+                + "deleting `vol_dir.uuid` and `*.replica` in its directories; its replicas are then compared."
+        )
+    }
+
+    private var writeKeyMismatches: HealthIssue? {
+        let lines = KeyMismatch.ofWrites(in: view.topology, leaderHash: view.keyHashes.write[0])
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .unwritable, "The keys for write tokens differ", reasons: lines.limited,
+            remedy:
+                "Writes to these servers fail. Give all masters and volume servers the same `key` under "
+                + "`[jwt.signing]` in security.toml, and send them SIGHUP.")
+    }
+
+    private var readKeyMismatches: HealthIssue? {
+        let lines = KeyMismatch.ofReads(in: view.topology, leaderHash: view.keyHashes.read[0])
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .unreadable, "The keys for read tokens differ", reasons: lines.limited,
+            remedy:
+                "Reads from these servers fail. Give all masters and volume servers the same `key` under "
+                + "`[jwt.signing.read]` in security.toml, and send them SIGHUP.")
+    }
+
+    private var peerFailures: HealthIssue? {
+        let lines = PeerFailure.all(in: view.topology).map {
+            "\($0.server.url) to \($0.peer.url): \($0.reason)"
+        }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .unwritable, "Some volume servers cannot send changes to each other",
+            reasons: lines.limited,
+            remedy:
+                "Changes of their common volumes fail, and new files go to other volumes. Give both "
+                + "the same keys and certificates in security.toml, and check `-whiteList` and the "
+                + "network between their HTTP ports.")
+    }
+
+    private var duplicates: HealthIssue? {
+        let lines = problems { $0.kind == .duplicates }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, "A volume server has a second copy of a volume", reasons: lines.limited,
+            remedy:
+                "That copy may have files that the served one lacks. To have it compared, move its "
+                + "files to a directory of a volume server that has no replica of the volume, which may be a "
+                + "temporary one, and restart that server. To discard it, delete its files.")
+    }
+
+    private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {
+        view.topology.sortedServers.flatMap { server in
+            server.problems.filter(isWanted).texts.sorted { $0.key < $1.key }
+                .map { "\(server.url), \($0): \($1)" }
+        }
+    }
+
+    private var silentServers: HealthIssue? {
+        let urls = health.silentServers.map(\.url).sorted()
+        guard !urls.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, Advice.count(urls.count, "volume server", "is", "are") + " not responding",
+            reasons: urls.map { "\($0) has sent no heartbeat for 15 s" }.limited,
+            remedy: "Check the process, its machine and the network. New files go to other servers."
+        )
+    }
+
+    /// Reports damaged replicas, using the server's own message if it has sent one.
+    private var damage: HealthIssue? {
+        var lines = problems(where: \.isOfVolumes)
+        let told = Set(
+            view.topology.servers.values.filter {
+                $0.problems.contains(where: \.isOfVolumes)
+            }.map(\.url))
+        for kind in [VolumeIssue.Kind.damaged, .incomplete] {
+            for case let found in replicas(kind) where !told.contains(found.url) {
+                let what =
+                    kind == .damaged
+                    ? "has \(Quantity.count(Int(found.issue.count), "damaged file"))"
+                    : "lost part of its data file"
+                lines.append("\(found.url): volume \(found.volume.set.id) \(what)")
+            }
+        }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .atRisk, "Some replicas are damaged", reasons: lines.limited,
+            remedy:
+                "Files that are intact on another replica are read and repaired from there; others need "
+                + "a backup. The volume server's status page has the details. To check all volumes: "
+                + command("volume verify -all") + (unopenable ?? ""))
+    }
+
+    /// The remedy for a replica that cannot be opened, and so cannot be repaired in place.
+    private var unopenable: String? {
+        for server in view.topology.sortedServers {
+            guard let id = server.absences.filter({ $0.value == .failed }).keys.min() else {
+                continue
+            }
+            let removal = remedies.removal(ofUnopenable: id, on: server.key)
+            guard let text = RemedyText(advice: self, ids: [id]).text([removal]) else { continue }
+            guard case .remove(_, .proof, _) = removal else {
+                return ". If a replica stays unavailable and its files are not needed: " + text
+            }
+            return ". If a replica stays unavailable, delete it, so that it can be copied again: "
+                + text
+        }
+        return nil
+    }
+
+    private var failedDisks: HealthIssue? {
+        let lines = problems { $0.kind == .failed }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .attention,
+            lines.count == 1
+                ? "1 data directory has failed" : "\(lines.count) data directories have failed",
+            reasons: lines.limited,
+            remedy: "Check the disk, its cable and the kernel log. A disk that can be read again "
+                + "returns by itself, or with a restart if it was mounted anew. Otherwise its replicas "
+                + "and shards are repaired from the others. To replace it, see \"A disk has failed\" in "
+                + "the manual.")
+    }
+
+    private var directories: HealthIssue? {
+        var lines: [String] = []
+        for server in view.topology.sortedServers {
+            let shown = server.problems.filter {
+                guard $0.kind == .missing else {
+                    return !$0.isOfVolumes && ![.duplicates, .failed].contains($0.kind)
+                }
+                // The server's message about a replaced disk lists missing volumes, which may have
+                // been repaired since. If the catalog knows the lost directory, it has current
+                // information on those volumes, so omit the list.
+                return !view.topology.remembersLostDirectory($0.directory, at: server.url)
+            }
+            lines += shown.texts.sorted(by: <).map { "\(server.url), \($0): \($1)" }
+        }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .attention,
+            lines.count == 1
+                ? "1 data directory needs attention"
+                : "\(lines.count) data directories need attention",
+            reasons: lines.limited,
+            remedy: "Until this is fixed, new files go to other servers, if any.")
+    }
+
+    private var fullDisks: HealthIssue? {
+        let lines = view.topology.sortedServers.filter(\.problems.isEmpty).flatMap { server in
+            server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
+                .sorted { $0.key < $1.key }.map { type, space in
+                    "\(server.url) has \(Quantity.size(space.free)) of "
+                        + "\(Quantity.size(space.total)) free (\(DiskTypeName.shown(type)))"
+                }
+        }
+        guard !lines.isEmpty else { return nil }
+        return HealthIssue(
+            .attention,
+            lines.count == 1 ? "A disk is nearly full" : "\(lines.count) disks are nearly full",
+            reasons: lines.limited,
+            remedy: "Add a directory on another disk to the server's `-dir`, or add a server: "
+                + command("volume -dir=<directory>"))
+    }
+
+    /// Reports disconnected servers that hold no member replica.
+    ///
+    /// Other disconnected servers appear in the issues of the affected volumes.
+    private var absentServers: HealthIssue? {
+        let gone = health.absentServers.filter { $0.members == 0 }
+        guard let first = gone.first, !health.isWarmingUp else { return nil }
+        // Any of them may have the missing shards.
+        guard health.count(.shardsLost, .shardsMissing) == 0,
+            unconvertedVolumes.allSatisfy({ $0.issue == nil })
+        else { return nil }
+        return HealthIssue(
+            .note,
+            Advice.count(gone.count, "volume server", "is", "are")
+                + " disconnected, with no replica that is needed",
+            reasons: gone.map { server in
+                server.url
+                    + (server.secondsAway.map { ", last seen at least \(Quantity.time($0)) ago" }
+                        ?? "")
+            }.limited,
+            remedy: "To take one off this list: "
+                + command("cluster forget \(first.url.shellWord)"))
+    }
+
+    func drain(_ report: DrainReport) -> HealthIssue {
+        let drain = report.drain
+        let place = drain.path.isEmpty ? drain.url : "\(drain.path) of \(drain.url)"
+        let all = report.progress.volumes
+        let time = report.secondsLeft.map {
+            ", about \(Quantity.time(Int64(clamping: $0))) remaining"
+        }
+        let progress =
+            "\(all - drain.volumes.count) of \(Quantity.count(all, "volume")) moved, "
+            + "\(Quantity.size(drain.bytes)) left\(time ?? "")"
+        let stuck = drain.stuck.sorted { $0.key < $1.key }.map { "volume \($0): \($1)" }
+        let reasons =
+            (drain.volumes.isEmpty ? [] : [progress])
+            + (report.remarks + drain.problems + stuck).limited
+        let seconds = (view.conditions.now - report.progress.start).components.seconds
+        let name = drain.path.isEmpty ? drain.url : "\(drain.url):\(drain.path)"
+        let stop = command("drain -stop \(name.shellWord)")
+        switch report.state {
+        case .done:
+            let next =
+                drain.path.isEmpty
+                ? "Stop the server and remove it"
+                : "Remove the directory from `-dir` and restart its server"
+            return HealthIssue(
+                .note, "\(place) is empty: safe to remove", seconds: seconds,
+                reasons: report.remarks + drain.remarks,
+                remedy: "\(next). To cancel the drain: \(stop)")
+        case .stuck, .away:
+            return HealthIssue(
+                .attention, "Drain of \(place) is blocked", seconds: seconds, reasons: reasons,
+                remedy:
+                    "The drain resumes automatically once the cause is fixed. To cancel it: \(stop)"
+            )
+        case .running, .stopped:
+            return HealthIssue(
+                .note, "Draining \(place)", seconds: seconds, reasons: reasons,
+                remedy: "Wait for \"safe to remove\". To cancel the drain: \(stop)")
+        }
+    }
+}
+
+extension DiskSpace {
+    /// The used fraction of the disk, from 0 to 1.
+    var share: Double { total > 0 ? 1 - Double(min(free, total)) / Double(total) : 0 }
+}

@@ -1,0 +1,392 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// The health issues of volumes.
+extension Advice {
+    var volumes: [HealthIssue] {
+        let shards = ShardAdvice(advice: self)
+        let protection = ProtectionAdvice(advice: self)
+        let unreadable = [
+            lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
+            LostFilesAdvice(advice: self).issue,
+        ]
+        let atRisk = [
+            underReplicated, shards.missing, shards.damaged, shards.unconverted(.shardsMissing),
+            diverged, unsynchronized,
+        ]
+        let others = [
+            misplaced, shards.misplaced, shards.underProtected, overReplicated, unwritable,
+            uniqueFiles, uncompared,
+            orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
+            scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
+            protection.givenUpHosts, protection.readsOnly,
+        ]
+        return (unreadable + atRisk + others).compactMap(\.self)
+    }
+
+    func title(_ kind: VolumeIssue.Kind, _ one: String, _ several: String, _ rest: String)
+        -> String
+    {
+        "\(Advice.count(health.count(kind), "volume", one, several)) \(rest)"
+    }
+
+    /// Describes where the volumes' missing replicas are, and lists the servers to restart.
+    private func absences(_ volumes: [VolumeHealth]) -> (lines: [String], stopped: [String]) {
+        let running = Set(view.topology.connectedServers.map(\.url))
+        var (places, stopped) = ([String: [VolumeID]](), Set<String>())
+        var others: [(id: VolumeID, reason: String)] = []
+        for volume in volumes {
+            for member in volume.set.awaited {
+                let (id, url) = (volume.set.id, view.url(of: member))
+                let path = view.topology.catalog.directories[member.directory]?.path ?? ""
+                if member.server != nil {
+                    others.append((id, "on \(url) \(member.absenceText ?? "")"))
+                } else if running.contains(url) {
+                    places["\(url) is running without the disk of \(path) that holds", default: []]
+                        .append(id)
+                } else {
+                    let name = url.isEmpty ? "an unknown server" : url
+                    places["\(name) is disconnected and holds", default: []].append(id)
+                    if !url.isEmpty { stopped.insert(url) }
+                }
+            }
+        }
+        let lines = places.sorted { $0.key < $1.key }.map { "\($0) volume \($1.listed(8))" }
+        return (lines + Advice.reasons(others), stopped.sorted())
+    }
+
+    private var lost: HealthIssue? {
+        let volumes = examples(.lost)
+        guard !volumes.isEmpty else { return nil }
+        let (lines, stopped) = absences(volumes)
+        let first =
+            stopped.isEmpty
+            ? "Bring back the disks or files of these volumes."
+            : "Restart \(stopped.listed(5)) with the same directories: "
+                + command("volume -dir=<directory>") + "."
+        // Forgetting a volume would abandon the files that its shards can still restore.
+        let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] }
+        let ids = hopeless.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
+        var options =
+            ids.isEmpty
+            ? []
+            : [
+                "If they are lost for good, run this and then restore them from a backup, if any: "
+                    + command("volume forget \(ids)")
+            ]
+        if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),
+            let decode = remedy(.lost, of: encoded)
+        {
+            options.append(
+                "If the replicas of an erasure-coded volume are lost for good, its shards restore it "
+                    + "as it was when encoded, which undoes later deletes and writes: " + decode)
+        }
+        return HealthIssue(
+            .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
+            reasons: lines.limited, remedy: "\(first) " + options.joined(separator: ". "))
+    }
+
+    private var onlyStale: HealthIssue? {
+        let volumes = examples(.onlyStale)
+        func urls(_ volume: VolumeHealth) -> [String] {
+            volume.set.replicas.compactMap(\.observed?.server.url)
+        }
+        guard let accept = volumes.first.flatMap({ remedy(.onlyStale, of: $0) }) else { return nil }
+        let here = volumes.map {
+            ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
+        }
+        return HealthIssue(
+            .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
+            seconds: seconds(.onlyStale),
+            reasons: Advice.reasons(here) + absences(volumes).lines.limited,
+            remedy:
+                "Start the servers that have the current replicas. If none is left, go on with a "
+                + "stale one: " + accept)
+    }
+
+    private var underReplicated: HealthIssue? {
+        let volumes = examples(.underReplicated)
+        guard !volumes.isEmpty else { return nil }
+        let (lines, stopped) = absences(volumes)
+        let reasons = volumes.map { volume in
+            let (set, urls) = (volume.set, volume.set.members.map(\.server.url))
+            return (
+                set.id,
+                "\(urls.count) of \(max(set.wanted, set.row.members.count)) replicas connected: on "
+                    + urls.joined(separator: ", ") + (volume.obstacle.map { "; \($0)" } ?? "")
+            )
+        }
+        var remedy = stopped.isEmpty ? "" : "Restart \(stopped.listed(5)). "
+        if volumes.allSatisfy(\.mayBeStale) {
+            remedy += "Start all volume servers."
+        } else if let holder = view.conditions.lockHolder {
+            remedy += "Repair is paused while \(holder) holds the admin lock."
+        } else if let delay = view.scheduler.settings.repairDelay {
+            remedy +=
+                "Repair starts automatically after a volume has been under-replicated for "
+                + "\(Quantity.time(delay.components.seconds))."
+        } else {
+            remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
+        }
+        let repaired = view.scheduler.running.values.filter {
+            [.repair, .rejoin].contains($0.kind)
+        }
+        if !repaired.isEmpty {
+            remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
+        }
+        let blocked = volumes.first { commands(.underReplicated, of: $0) != [.repair] }
+        if volumes.contains(where: { commands(.underReplicated, of: $0) == [.repair] }) {
+            remedy +=
+                " To repair now: " + command("volume repair -all") + (blocked == nil ? "" : ".")
+        }
+        if let blocked, let (ids, commands) = sharedRemedy(.underReplicated, of: blocked) {
+            remedy +=
+                blocked.mayBeStale
+                ? " These masters have not seen all replicas of volume \(ids.listed(8)), so the "
+                    + "connected ones may be stale, and are not copied. If the others are lost, give "
+                    + "up their changes: " + commands
+                : " No server can take a replica of volume \(ids.listed(8)) as "
+                    + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
+                    + "are there: " + commands
+        }
+        return HealthIssue(
+            .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
+            seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
+            remedy: remedy)
+    }
+
+    private var diverged: HealthIssue? {
+        let volumes = examples(.diverged)
+        guard let merge = volumes.first.flatMap({ remedy(.diverged, of: $0) }) else { return nil }
+        return HealthIssue(
+            .atRisk, title(.diverged, "has", "have", "replicas that differ"),
+            reasons: Advice.reasons(
+                volumes.map { ($0.set.id, "on " + $0.set.members.map(\.server.url).listed(8)) }),
+            remedy: "All replicas stay readable. To see the differences: "
+                + command("volume merge -all") + ". To merge them: " + merge)
+    }
+
+    /// Reports member replicas that reject writes or may have missed some.
+    private var unsynchronized: HealthIssue? {
+        let kinds: [VolumeIssue.Kind] = [
+            .hints, .unreplicatedChanges, .failing, .inactive, .unverified,
+        ]
+        let found = kinds.flatMap(replicas)
+        guard !found.isEmpty else { return nil }
+        let reasons = found.map { volume, issue, url in
+            let what =
+                switch issue.kind {
+                case .hints: "\(url) has changes that other replicas lack"
+                case .unreplicatedChanges: "\(url) took changes by itself"
+                case .failing: "the replica on \(url) could not be reconciled"
+                case .unverified: "its replicas are being compared"
+                default: "the replica on \(url) takes no changes"
+                }
+            return (
+                volume.set.id, what + (volume.note?.errors[.reconfigure].map { ": \($0)" } ?? "")
+            )
+        }
+        var remedy = "They are reconciled automatically when their servers are reachable."
+        if let accept = found.lazy.compactMap({ self.remedy(.inactive, of: $0.volume) }).first {
+            remedy +=
+                " Replicas that have restarted wait for a missing one, which may have later changes. "
+                + "To go on without it: " + accept
+        }
+        let isAtRisk = found.contains { $0.issue.kind.severity == .atRisk }
+        return HealthIssue(
+            isAtRisk ? .atRisk : .attention, "Some replicas are not known to be in sync",
+            reasons: Advice.reasons(reasons), remedy: remedy)
+    }
+
+    private var misplaced: HealthIssue? {
+        let reasons = examples(.misplaced).map { volume in
+            let places = volume.set.members.map(\.server).map {
+                "\($0.url) (\($0.location.dataCenter), \($0.location.rack))"
+            }
+            return (
+                volume.set.id,
+                "replication \(volume.set.row.replication), on \(places.listed(8))"
+                    + (volume.obstacle.map { "; \($0)" } ?? "")
+            )
+        }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, title(.misplaced, "has", "have", "misplaced replicas"),
+            reasons: Advice.reasons(reasons),
+            remedy:
+                "They are moved automatically once a server in a wanted rack or data center has room."
+                + (examples(.misplaced).lazy.compactMap { sharedRemedy(.misplaced, of: $0) }.first
+                    .map {
+                        " To go on with the servers that are there: \($0.text)"
+                    } ?? "")
+        )
+    }
+
+    private var overReplicated: HealthIssue? {
+        let volumes = examples(.overReplicated)
+        guard let commands = volumes.first.flatMap({ remedy(.overReplicated, of: $0) }) else {
+            return nil
+        }
+        let reasons = volumes.map(\.set).map { set in
+            (
+                set.id,
+                "\(set.members.count) replicas instead of \(set.wanted): on "
+                    + set.members.map(\.server.url).listed(8)
+            )
+        }
+        return HealthIssue(
+            .attention, title(.overReplicated, "is", "are", "over-replicated"),
+            reasons: Advice.reasons(reasons),
+            remedy: "New files go to other volumes. To verify the replicas and delete the surplus: "
+                + commands)
+    }
+
+    private var unwritable: HealthIssue? {
+        // Skip causes that are already reported for the server, such as a full disk.
+        let told = Set(view.topology.servers.values.flatMap(\.problems).map(\.text))
+        var reasons: [(id: VolumeID, reason: String)] = []
+        for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
+            guard let info = issue.directory.flatMap(volume.set.replica(in:))?.info else {
+                continue
+            }
+            if issue.kind == .settingsDiffer {
+                reasons.append((info.id, "replicas differ: \(LayoutKey(info)) on \(url)"))
+            } else if let why = info.readOnlyReason, !told.contains(why) {
+                reasons.append((info.id, "read-only on \(url): \(why)"))
+            }
+        }
+        reasons += examples(.notAdopted).map {
+            ($0.set.id, "its id is too far above the cluster's largest volume id")
+        }
+        for server in view.topology.sortedServers {
+            reasons += server.duplicateVolumes.filter { only == nil || only == $0.key }.map {
+                id, places in
+                (id, "\(UnwritableReason.twiceOnServer(server: server.url, directories: places))")
+            }
+        }
+        guard !reasons.isEmpty else { return nil }
+        var count = Set(reasons.map(\.id)).count
+        if count >= Health.exampleLimit { count = max(count, health.count(.readOnly)) }
+        return HealthIssue(
+            .attention, Advice.count(count, "volume", "is", "are") + " not writable",
+            reasons: Advice.reasons(reasons),
+            remedy: "Reads continue, and new files go to other volumes."
+                + (health.count(.settingsDiffer) == 0
+                    ? ""
+                    : " If the collections of a volume's replicas differ, stop the servers and give its "
+                        + "files the same name on all of them.")
+        )
+    }
+
+    private func about(_ found: Found) -> String {
+        "-node=\(found.url.shellWord) \(found.volume.set.id)"
+    }
+
+    private var uniqueFiles: HealthIssue? {
+        let found = replicas(.uniqueFiles)
+        guard let first = found.first, let merge = remedy(.uniqueFiles, of: first.volume) else {
+            return nil
+        }
+        let canMerge = commands(.uniqueFiles, of: first.volume).contains {
+            if case .merge = $0 { true } else { false }
+        }
+        let options =
+            canMerge
+            ? "To see them: " + command("volume merge \(about(first))") + ". To keep them: " + merge
+            : "They cannot be merged while the shards that hold them are missing"
+        return HealthIssue(
+            .attention,
+            title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
+            reasons: found.map {
+                "volume \($0.volume.set.id): \(Quantity.count(Int(clamping: $0.issue.count), "file")) only on \($0.url)"
+            }.limited,
+            remedy:
+                "Lookups leave it out. Its files may be lost writes or deletes, or may have been deleted "
+                + "or overwritten since. " + options
+                + ". To discard them: " + command("volume delete -yes \(about(first))"))
+    }
+
+    private var uncompared: HealthIssue? {
+        let reasons = replicas(.uncompared).map { volume, _, url in
+            (volume.set.id, "on \(url)" + (volume.obstacle.map { ": \($0)" } ?? ""))
+        }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, title(.uncompared, "has", "have", "a replica of unknown content"),
+            reasons: Advice.reasons(reasons),
+            remedy: "Lookups leave it out, and the master compares it with the others: "
+                + command("jobs"))
+    }
+
+    private var orphans: HealthIssue? {
+        let found = replicas(.orphan)
+        guard let first = found.first else { return nil }
+        return HealthIssue(
+            .attention, title(.orphan, "was", "were", "deleted, but a replica has appeared"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            remedy: "It is not served. To bring the volume back: "
+                + command("volume accept \(about(first))") + ". To delete the replica: "
+                + command("volume delete \(about(first))"))
+    }
+
+    private var stale: HealthIssue? {
+        // Skip volumes with a job: the leader is already deleting their stale replicas.
+        let found = replicas(.stale).filter { $0.volume.job == nil }
+        guard let delete = found.first.flatMap({ remedy(.stale, of: $0.volume) }) else {
+            return nil
+        }
+        return HealthIssue(
+            .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
+            remedy: "Lookups leave it out. To free its space: " + delete)
+    }
+
+    private var marked: HealthIssue? {
+        let found = replicas(.marked)
+        guard let first = found.first?.volume.set.id else { return nil }
+        return HealthIssue(
+            .note, title(.marked, "is", "are", "marked read-only"),
+            reasons: Advice.reasons(found.map { ($0.volume.set.id, "read-only on \($0.url)") }),
+            remedy: "Reads continue, and new files go to other volumes. To clear the mark: "
+                + command("volume mark -writable \(first)"))
+    }
+
+    private var compatibility: HealthIssue? {
+        let isOff = !view.topology.catalog.isEnabled && !blockers.isEmpty
+        guard isOff || health.count(.compatibility) > 0 else { return nil }
+        let reasons = CompatibilityCause.allCases.compactMap { cause in
+            health.compatibility[cause].map {
+                "\(Quantity.count($0, "volume")): \(cause.explanation)"
+            }
+        }
+        return HealthIssue(
+            .note,
+            reasons.isEmpty
+                ? "The catalog is off"
+                : title(.compatibility, "is", "are", "in compatibility mode"),
+            reasons: reasons + (isOff ? blockers.limited : []),
+            remedy: isOff
+                ? "Replicas are not added or moved, and a new leader forgets lost volumes, until "
+                    + "every master runs this release without `-holdUpgrade`."
+                : "They replicate as SeaweedFS does, and leave this mode automatically once its cause is gone."
+        )
+    }
+}
+
+extension CompatibilityCause {
+    fileprivate var explanation: String {
+        switch self {
+        case .catalogOff: "the catalog is off"
+        case .legacyServer: "a replica is on SeaweedFS or an earlier release"
+        case .diverged: "the replicas differ"
+        case .missingMember: "a replica is missing"
+        case .fingerprints: "the replicas are being read once, to compute their fingerprints"
+        case .hints: "hints wait for replay"
+        case .comparison: "the replicas are being compared"
+        }
+    }
+}

@@ -1,0 +1,84 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// Describes the cluster's health issues, with the commands that resolve them.
+struct Advice {
+    /// One issue of one replica.
+    typealias Found = (volume: VolumeHealth, issue: VolumeIssue, url: String)
+
+    let view: LeaderView
+    let health: Health
+    let unconvertedVolumes: [UnconvertedVolume]
+    /// `host:port` of this master.
+    let master: String
+    /// The reasons why the catalog cannot be enabled yet, one message each.
+    let blockers: [String]
+    /// The volume that ``health`` describes, or `nil` if it describes the cluster.
+    var only: VolumeID?
+
+    init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
+        (view, health, unconvertedVolumes) = (leader.view, leader.health, leader.unconvertedVolumes)
+        (self.master, self.blockers) = (master, blockers)
+    }
+
+    func command(_ words: String) -> String { "`weed \(words) -master=\(master.shellWord)`" }
+
+    var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
+
+    /// Returns the job requests that resolve the volume's first issue of this kind.
+    func commands(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> [JobRequest] {
+        volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
+    }
+
+    /// Returns ``commands(_:of:)`` as `weed` command lines, or `nil` if there are none.
+    func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
+        RemedyText(advice: self, ids: [volume.set.id]).text(commands(kind, of: volume))
+    }
+
+    /// Returns the remedy for a volume and all examples that have its setting and need the same.
+    func sharedRemedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth)
+        -> (ids: [VolumeID], text: String)?
+    {
+        let wanted = commands(kind, of: volume)
+        let ids = examples(kind).filter {
+            $0.set.row.replication == volume.set.row.replication && commands(kind, of: $0) == wanted
+        }.map(\.set.id)
+        return RemedyText(advice: self, ids: ids).text(wanted).map { (ids, $0) }
+    }
+
+    /// Formats a count with its noun and verb, such as `1 volume is` or `2 volumes are`.
+    static func count(_ count: Int, _ noun: String, _ one: String, _ several: String) -> String {
+        "\(Quantity.count(count, noun)) \(count == 1 ? one : several)"
+    }
+
+    /// Returns a bounded sample of the volumes with this kind of issue.
+    func examples(_ kind: VolumeIssue.Kind) -> [VolumeHealth] {
+        health.findings[kind]?.examples ?? []
+    }
+
+    /// Returns the affected replicas of the volumes in ``examples(_:)``.
+    func replicas(_ kind: VolumeIssue.Kind) -> [Found] {
+        examples(kind).flatMap { volume in
+            volume.issues.filter { $0.kind == kind }.map { issue in
+                (volume, issue, issue.directory.flatMap(volume.set.replica(in:))?.server.url ?? "")
+            }
+        }
+    }
+
+    /// Returns the longest time for which a volume with this issue has been missing a replica.
+    func seconds(_ kind: VolumeIssue.Kind) -> Int64? {
+        health.findings[kind]?.degradedSince.map { (view.conditions.now - $0).components.seconds }
+    }
+
+    /// Formats one line per reason with its volumes, the most frequent reason first.
+    static func reasons(_ pairs: [(id: VolumeID, reason: String)]) -> [String] {
+        Dictionary(grouping: pairs, by: \.reason)
+            .sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }
+            .map { reason, pairs in "volume \(pairs.map(\.id).sorted().listed(8)): \(reason)" }
+            .limited
+    }
+}

@@ -1,0 +1,72 @@
+import Cluster
+import Master
+import Model
+import ReplicaControl
+
+/// The totals that the health report and the status page both show.
+struct ClusterSummary {
+    /// The maximum number of settings for which the usable space is computed.
+    private static let settingLimit = 16
+
+    let serversUp: Int
+    let serversDown: Int
+    /// The addresses of the known servers that have no connection to the leader.
+    let disconnected: [String]
+    /// The free disk space of the servers that are up.
+    let freeBytes: UInt64
+    /// The connected volumes by their configured number of copies, fewest copies first.
+    ///
+    /// Erasure-coded volumes follow, by ratio.
+    let copies: [CopyCount]
+    /// The losses that every connected encoded volume survives; `nil` if there is none.
+    private(set) var protection: Protection?
+    /// The usable space for each setting in use, the one with the most volumes first.
+    let usable: [UsableSpace]
+
+    init(_ leader: ClusterView.LeaderHealth, defaultReplication: ReplicaPlacement) {
+        let topology = leader.view.topology
+        let up = topology.servers.values.filter(\.state.isUp)
+        disconnected = Set(leader.health.absentServers.map(\.url) + leader.view.awaited)
+            .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
+        serversUp = up.count
+        serversDown = topology.servers.count - up.count + disconnected.count
+        freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
+        var (byCopies, bySetting) = ([Int: Int](), [LayoutKey: Int]())
+        for layout in topology.shownLayouts {
+            let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
+            byCopies[key.replication.copies, default: 0] += layout.volumeCount
+            bySetting[key, default: 0] += layout.volumeCount
+        }
+        if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
+        var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
+        for id in topology.encodedVolumes.keys {
+            guard let volume = topology.encodedVolumes[id], let entry = topology.volumes[id]
+            else { continue }
+            let (ratio, members, own) = (volume.ratio, volume.members, volume.protection)
+            byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
+            protection = Protection(weakerOf: protection ?? own, own)
+            let sum = byRatio[ratio] ?? (members, 0)
+            byRatio[ratio] = (min(sum.members, members), sum.volumes + 1)
+        }
+        let encoded = byRatio.sorted { $0.key.description < $1.key.description }.map {
+            CopyCount(copies: $1.members, volumes: $1.volumes, ratio: $0.description)
+        }
+        let plain = byCopies.filter { $0.value > 0 }.sorted { $0.key < $1.key }
+        copies = plain.map { CopyCount(copies: $0, volumes: $1) } + encoded
+        usable = bySetting.sorted {
+            $0.value == $1.value ? $0.key.isBefore($1.key) : $0.value > $1.value
+        }
+        .prefix(Self.settingLimit).map { UsableSpace($0.key, in: topology) }
+    }
+}
+
+extension ServerNode {
+    var state: NodeState {
+        if isSilent { return .unresponsive }
+        if isLeaving { return .stopping }
+        if isInMaintenance { return .maintenance }
+        if isDrained { return .draining }
+        if !problems.isEmpty { return .attention }
+        return slots.free == 0 ? .noSlots : .up
+    }
+}

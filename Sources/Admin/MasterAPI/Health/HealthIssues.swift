@@ -1,0 +1,190 @@
+import Access
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import Platform
+import Raft
+import Synchronization
+
+/// Collects the health issues of the masters, the volume servers and the volumes.
+struct HealthIssues {
+    let core: MasterCore
+
+    /// Returns all health issues that this master knows of.
+    func all(_ view: ClusterView) -> [HealthIssue] {
+        directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
+            + core.accessIssues
+            + ClusterClocks(view.leader?.view.topology, followers: core.followers.reports)
+            .issues(own: core.clock.state, at: core.advertised)
+    }
+
+    /// Reports the masters whose directory is full or has vanished.
+    private func directoryIssues(_ view: MastersView) -> [HealthIssue] {
+        let lostState =
+            view.raftStatus.membership.members.count > 1
+            ? "If its state is lost, restart it with an empty `-mdir` and `-peers=<another master>`."
+            : "If its state is lost, see \"All masters are lost\" in the manual."
+        return ([core.ownReport] + core.followers.reports).compactMap { master in
+            master.directoryProblem.map {
+                HealthIssue(
+                    .attention, "Master \(master.address) cannot keep its state", reasons: [$0],
+                    remedy:
+                        "If its disk is full, free some space. If the disk is missing, mount it and "
+                        + "restart the master. \(lostState)")
+            }
+        }
+    }
+
+    /// Reports masters that are in another cluster or unreachable at their advertised address.
+    private var peerHealthIssues: [HealthIssue] {
+        let issues = core.peerIssues
+        func reasons(_ kind: PeerIssue.Kind) -> [String] {
+            issues.filter { $0.kind == kind }.map(\.text)
+        }
+        let split = HealthIssue(
+            .attention, "A configured master belongs to another cluster",
+            reasons: reasons(.otherCluster),
+            remedy:
+                "If the clusters are meant to be separate, take it out of `-peers`. Otherwise choose the "
+                + "cluster to keep, and copy the files out of the other one first: their volume ids "
+                + "overlap. Then stop each master of the other one, run "
+                + "`weed raft reset -mdir=<its directory>`, and start it with "
+                + "`-peers=<a master that is kept>`.")
+        let unreachable = HealthIssue(
+            .attention, "A master is not reached at the address it advertises",
+            reasons: reasons(.unreachableAddress),
+            remedy:
+                "Clients and volume servers are sent to that address. Check its `-ip` and `-ip.bind`, "
+                + "DNS and firewalls.")
+        return [split, unreachable].filter { !$0.reasons.isEmpty }
+    }
+
+    private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
+        let masters =
+            (core.configuration.access.hasFailedReload ? [core.advertised] : [])
+            + core.followers.reports.filter(\.hasFailedReload).map(\.address)
+        let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
+        let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
+        return all.isEmpty ? [] : [.failedReload(on: all)]
+    }
+
+    private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {
+        guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
+        guard let leader = view.leader else { return [] }
+        let advice = Advice(
+            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers)
+        let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses
+        // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
+        guard !leader.health.isWarmingUp else {
+            return silentMasters(view.masters) + [leader.view.warmUp] + told
+        }
+        let first =
+            silentMasters(view.masters)
+            + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
+        var unplaced = leader.view.unplacedUploads.issues(
+            in: leader.view.topology, now: leader.view.conditions.now)
+        if unplaced.isEmpty {
+            unplaced =
+                UnplacedDefaults(
+                    topology: leader.view.topology,
+                    replication: core.configuration.defaultReplication
+                ).issues
+        }
+        let all =
+            first + advice.volumes + leader.view.unknownServers + told + unplaced
+            + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
+        return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
+    }
+
+    private func noLeader(_ view: MastersView) -> HealthIssue {
+        let others = view.raftStatus.membership.members.filter { $0.id != view.raftStatus.node }
+            .map(\.address).sorted()
+        var issue = HealthIssue(
+            .unwritable, "No leader: uploads fail, reads continue",
+            seconds: view.leaderlessSince?.secondsAgo, reasons: [view.raftStatus.whyNoLeader],
+            remedy: "An election normally takes a few seconds. If no leader is elected, start "
+                + (others.isEmpty ? "the other masters" : others.listed(separator: " and "))
+                + " again, each with its `-mdir`. If they are running, check name resolution, the "
+                + "network and their disks. Only if the directories of most masters are "
+                + "permanently lost, see `weed help raft recover`, which can lose recent changes")
+        if view.raftStatus.stopped != nil, core.configuration.hasVolumeServer,
+            core.ownReport.directoryProblem != nil
+        {
+            issue.remedy = "This master restarts by itself when its disk has room again."
+            return issue
+        }
+        let voters = view.raftStatus.membership.members.count { $0.role == .voter }
+        if voters > 1, !view.raftStatus.waiting.isEmpty {
+            // Raft's own messages, which are the reason, already say what to do.
+            issue.remedy =
+                "An election needs \(voters / 2 + 1) of the \(voters) masters, each with its `-mdir`."
+        }
+        return issue
+    }
+
+    private func silentMasters(_ view: MastersView) -> [HealthIssue] {
+        MemberRow.rows(core, view).compactMap { row in
+            if row.hasRegressed {
+                return HealthIssue(
+                    .attention, "Master \(row.address) has lost acknowledged Raft entries",
+                    remedy:
+                        "Its directory was restored from a backup, or its disk lost synced "
+                        + "writes. Remove it with `weed raft remove \(row.id) "
+                        + "-master=\(core.advertised.shellWord)`, then start it with an empty `-mdir`."
+                )
+            }
+            if row.isStalled || row.isLeader && view.raftStatus.timing.isDiskStalled {
+                return HealthIssue(
+                    .attention, "Master \(row.address) is not storing new Raft entries",
+                    remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
+            }
+            guard row.isSilent else { return nil }
+            return HealthIssue(
+                .attention, "Master \(row.address) is not responding",
+                remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
+                    + "remove \(row.id) -master=\(core.advertised.shellWord)`, and see \"Replace a "
+                    + "machine\" in the manual.")
+        }
+    }
+
+    private func noServer(_ view: LeaderView) -> HealthIssue {
+        let start = "`weed volume -dir=<directory> -master=\(core.advertised.shellWord)`"
+        let reasons = view.foreignClusterRefusal.map { [$0] } ?? []
+        guard view.topology.acceptedVolumeID > 0 else {
+            return HealthIssue(
+                .attention, "Next step: start a volume server to store files", reasons: reasons,
+                remedy: "On this machine, or any that can reach it: \(start)")
+        }
+        return HealthIssue(
+            .unreadable, "No volume server is connected", reasons: reasons,
+            remedy: "Restart the volume servers with their data directories: \(start)")
+    }
+}
+
+extension LeaderView {
+    var warmUp: HealthIssue {
+        let missing = awaited.isEmpty ? "" : ", \(awaited.count) still expected"
+        return HealthIssue(
+            .attention,
+            "This master was just elected leader and is waiting for volume server heartbeats",
+            reasons: ["\(topology.servers.count) connected\(missing)"],
+            remedy: "Wait up to \(Quantity.time(Int64(secondsLeft ?? 0))).")
+    }
+
+    /// Reports servers that have not reconnected and whose volumes the catalog does not know.
+    fileprivate var unknownServers: [HealthIssue] {
+        let known = Set(topology.catalog.directories.values.map(\.url))
+        let unknown = awaited.filter { !known.contains($0) }.sorted()
+        guard !unknown.isEmpty else { return [] }
+        return [
+            HealthIssue(
+                .attention,
+                "\(Quantity.count(unknown.count, "volume server")) "
+                    + "\(unknown.count == 1 ? "has" : "have") not reconnected since this master started",
+                reasons: unknown.limited,
+                remedy: "Restart them. Ignore servers that you removed on purpose.")
+        ]
+    }
+}

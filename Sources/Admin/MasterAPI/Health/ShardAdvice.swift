@@ -1,0 +1,222 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// Describes the health issues of erasure-coded volumes, with the commands that resolve them.
+struct ShardAdvice {
+    let advice: Advice
+
+    var lost: HealthIssue? {
+        issue(.shardsLost, "too few shards, so some files cannot be read", shortage) {
+            restart + "Bring back the disks or files of the missing shards."
+                + option(.shardsLost, "If they are lost for good, give up the files that need them")
+        }
+    }
+
+    var missing: HealthIssue? {
+        issue(.shardsMissing, "missing shards", shortage) {
+            let timing =
+                if let holder = advice.view.conditions.lockHolder {
+                    "Rebuilding is paused while \(holder) holds the admin lock."
+                } else if let delay = advice.view.scheduler.settings.repairDelay {
+                    "Shards are rebuilt automatically after they have been missing for "
+                        + "\(Quantity.time(delay.components.seconds))."
+                } else {
+                    "Automatic repair is disabled (-repairAfterSeconds=0)."
+                }
+            let lastResort = option(.shardsMissing, Self.beyondRepair)
+            return restart + timing + " To rebuild now: " + advice.command("volume repair -all")
+                + (lastResort.isEmpty ? "" : "." + lastResort)
+        }
+    }
+
+    private static let beyondRepair =
+        "If the rebuild keeps failing, give up the files that are beyond repair"
+
+    var damaged: HealthIssue? {
+        issue(.shardDamaged, "damaged shards") { set in
+            set.bases.flatMap(\.damaged)
+                .map { "shard \($0.status.id.number) in \($0.path) of \($0.server.url)" }.listed(8)
+        } remedy: {
+            "Reads use the other shards, from which these are rebuilt automatically. Check the disks."
+                + option(.shardDamaged, Self.beyondRepair)
+        }
+    }
+
+    var misplaced: HealthIssue? {
+        issue(.shardsMisplaced, "too many shards in one server, rack or data center") { set in
+            set.bases.map { "\($0.encoding.ratio), with \(Self.holders($0.copies))" }.listed()
+        } remedy: {
+            "They are moved automatically once enough servers have room."
+                + option(.shardsMisplaced, "To go on with the servers that are there")
+        }
+    }
+
+    var underProtected: HealthIssue? {
+        issue(.underProtected, "thin replicas that survive fewer losses than the shards") { set in
+            "it survives the loss of \(set.protection), and its shards that of "
+                + set.bases.map(\.protection.description).listed()
+        } remedy: {
+            "The leader adds thin replicas automatically, on servers that have free space above their "
+                + "-minFreeSpace: " + advice.command("jobs")
+        }
+    }
+
+    var unlisted: HealthIssue? {
+        issue(.unlistedShards, "shards that the catalog does not list") {
+            Self.holders($0.unlistedShards)
+        } remedy: {
+            "They are never deleted automatically, because they may be all that is left of some files. "
+                + "Start any missing volume server first."
+                + option(.unlistedShards) { command in
+                    switch command {
+                    case .discardShards: "To delete them"
+                    case .decode(force: false): "To finish their conversion"
+                    default:
+                        "To restore a volume from them, which can undo deletes and later writes"
+                    }
+                }
+        }
+    }
+
+    var converting: HealthIssue? {
+        issue(.converting, "an unfinished conversion from SeaweedFS's shards") { _ in
+            "deletes are refused"
+        } remedy: {
+            restart + "The conversion continues automatically while all shards are connected."
+                + option(.converting) {
+                    $0 == .delete
+                        ? "If all shards are lost for good"
+                        : "To go on with what is left, which can lose files and bring back deleted ones"
+                }
+        }
+    }
+
+    var encoding: HealthIssue? {
+        issue(.encoding, "an unfinished encoding") {
+            "its index and latest changes are on " + $0.members.map(\.server.url).listed(8)
+        } remedy: {
+            "The leader adds the remaining replicas automatically: " + advice.command("jobs")
+        }
+    }
+
+    /// Reports the unconverted volumes that have no connected holder.
+    var absentUnconverted: HealthIssue? {
+        let volumes = advice.health.absentUnconvertedVolumes.sorted { $0.key < $1.key }
+        guard let url = volumes.first?.value.first?.url else { return nil }
+        let reasons = volumes.prefix(Health.exampleLimit).map { id, rows in
+            (id, "its shards were on \(Set(rows.map(\.url)).sorted().listed(8))")
+        }
+        return HealthIssue(
+            .unreadable,
+            Advice.count(volumes.count, "volume", "has", "have")
+                + " shards in SeaweedFS's format, but none is connected",
+            reasons: Advice.reasons(reasons),
+            remedy: "Bring back these servers or their disks. If the shards are lost for good or "
+                + "no longer needed, run this for each server: "
+                + advice.command("cluster forget \(url.shellWord)"))
+    }
+
+    /// Reports the unconverted volumes that have this issue, or none.
+    func unconverted(_ kind: VolumeIssue.Kind?) -> HealthIssue? {
+        let volumes = advice.unconvertedVolumes.filter { $0.issue == kind }
+        guard !volumes.isEmpty else { return nil }
+        let reasons = volumes.prefix(Health.exampleLimit).map { volume in
+            let urls = volume.holders.map(\.server.url).listed(8)
+            return (volume.id, "\(volume.present) of \(volume.total) shards, on \(urls)")
+        }
+        let ids = volumes.prefix(20).map { "\($0.id)" }.joined(separator: " ")
+        let (state, remedy): (String, String) =
+            switch kind {
+            case nil: ("shards", "To convert them: " + advice.command("volume encode \(ids)"))
+            case .shardsLost:
+                (
+                    "too few shards",
+                    "If the others are lost for good, keep the files that can still be read: "
+                        + advice.command("volume decode -force \(ids)")
+                )
+            default:
+                (
+                    "missing shards",
+                    "If they are lost for good, convert without them, which can bring back deleted files: "
+                        + advice.command("volume encode -force \(ids)")
+                )
+            }
+        return HealthIssue(
+            Self.effect(kind),
+            Advice.count(volumes.count, "volume", "has", "have")
+                + " \(state) in SeaweedFS's format, which nothing repairs",
+            reasons: Advice.reasons(reasons),
+            remedy: (kind == nil ? "" : restart)
+                + "A conversion needs this release on all their servers, and SeaweedFS cannot read "
+                + "the new shards. " + remedy)
+    }
+
+    private func issue(
+        _ kind: VolumeIssue.Kind, _ title: String, _ reason: (ReplicaSet) -> String,
+        remedy: () -> String
+    ) -> HealthIssue? {
+        let reasons = advice.examples(kind).map { volume in
+            (volume.set.id, reason(volume.set) + (volume.obstacle.map { "; \($0)" } ?? ""))
+        }
+        guard !reasons.isEmpty else { return nil }
+        // Shards that are damaged in the same place lose files, although enough of them exist.
+        let isLost =
+            kind.severity >= .atRisk
+            && advice.examples(kind).contains {
+                advice.commands(kind, of: $0) == [.decode(force: true)]
+            }
+        return HealthIssue(
+            isLost ? .unreadable : Self.effect(kind), advice.title(kind, "has", "have", title),
+            seconds: advice.seconds(kind), reasons: Advice.reasons(reasons),
+            remedy: remedy() + (isLost ? ". Then restore those files from a backup, if any." : ""))
+    }
+
+    private static func effect(_ kind: VolumeIssue.Kind?) -> HealthIssue.Effect {
+        switch kind?.severity {
+        case .unreadable: .unreadable
+        case .atRisk: .atRisk
+        case .attention: .attention
+        case .note, nil: .note
+        }
+    }
+
+    private func option(_ kind: VolumeIssue.Kind, _ purpose: String) -> String {
+        option(kind) { _ in purpose }
+    }
+
+    /// Returns a sentence with the first remedy that is more than a repair, or an empty string.
+    private func option(_ kind: VolumeIssue.Kind, purpose: (JobRequest) -> String) -> String {
+        for volume in advice.examples(kind) {
+            guard let last = advice.commands(kind, of: volume).last, last != .repair,
+                let text = advice.remedy(kind, of: volume)
+            else { continue }
+            return " \(purpose(last)): \(text)"
+        }
+        return ""
+    }
+
+    /// Names every disconnected server, because the catalog does not say which of them have shards.
+    private var restart: String {
+        let topology = advice.view.topology
+        let urls = Set(topology.catalog.directories.values.map(\.url))
+            .subtracting(topology.connectedServers.map(\.url))
+        return urls.isEmpty ? "" : "Restart \(urls.sorted().listed(5)). "
+    }
+
+    private func shortage(_ set: ReplicaSet) -> String {
+        set.bases.map { base in
+            let ratio = base.encoding.ratio
+            return "\(ratio.total - base.missing.count) of \(ratio.total) shards connected, "
+                + "\(ratio.data) needed"
+        }.listed(separator: "; ")
+    }
+
+    private static func holders(_ shards: [ObservedShard]) -> String {
+        Dictionary(grouping: shards, by: \.server.url).sorted { $0.key < $1.key }
+            .map { "\($1.count) on \($0)" }.listed(8)
+    }
+}

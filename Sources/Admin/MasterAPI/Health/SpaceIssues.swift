@@ -1,0 +1,70 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+
+/// Reports what the leader does, or cannot do, to keep room for uploads.
+///
+/// These are notes, because uploads go on. If they fail, another issue says so.
+struct SpaceIssues {
+    let advice: Advice
+
+    private var topology: Topology { advice.view.topology }
+
+    var all: [HealthIssue] {
+        [fillingDisks, lackOfSlots, unevenSpace, blockedSteps].compactMap(\.self)
+    }
+
+    private var fillingDisks: HealthIssue? {
+        let servers = advice.view.scheduler.earlyMoves.servers.compactMap(topology.server)
+        let diverted = topology.collections.divertedCollections(now: topology.now).compactMap {
+            name -> String? in
+            guard let rule = topology.catalog.rules.rule(for: name.text), let usual = rule[.disk],
+                let other = rule[.moveTo]
+            else { return nil }
+            return
+                "\(name.text.shellWord): recent uploads went to \(other), because \(usual) had no room"
+        }
+        guard !servers.isEmpty || !diverted.isEmpty else { return nil }
+        let early = servers.map { "\($0.url): a disk has been filling, so volumes move early" }
+        return HealthIssue(
+            .note, "Files leave the disk type of their rule before -moveAfter",
+            reasons: (diverted + early.sorted()).limited,
+            remedy: "Add disks of that type, or shorten `-moveAfter`; see "
+                + advice.command("collection rules"))
+    }
+
+    private var lackOfSlots: HealthIssue? {
+        let reasons = topology.serversLackingSlots.map { $0.server.whyFull($0.diskType) }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .note, "Uploads need new volumes, but servers with free space have no free slot",
+            reasons: reasons.limited,
+            remedy: "Raise their `-max`, or leave it out. Until then, closed volumes take files "
+                + "again, which delays their expiry and their rule's steps.")
+    }
+
+    private var unevenSpace: HealthIssue? {
+        let reasons = topology.serversLackingPartners.map {
+            "\($0.server.url) has free \(DiskTypeName.shown($0.diskType)) space"
+        }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .note, "Too few servers have free space for all replicas of a new volume",
+            reasons: reasons.limited,
+            remedy: "Add disks to the other servers, or even out the space: "
+                + advice.command("cluster balance -now"))
+    }
+
+    private var blockedSteps: HealthIssue? {
+        let blocked = advice.view.scheduler.blockedSteps
+        guard !blocked.isEmpty else { return nil }
+        return HealthIssue(
+            .note,
+            "\(Advice.count(blocked.count, "volume", "is", "are")) due for a blocked step of a rule",
+            reasons: blocked.map { "volume \($0.volume): \($0.reason)" }.limited,
+            remedy: "Remove the obstacle, or change the rule; see "
+                + advice.command("collection rules"))
+    }
+}

@@ -1,0 +1,78 @@
+import Access
+import Bytes
+import HTTPServer
+import Master
+import Pages
+
+/// Serves the HTML pages and the health report, and hides the cookies of file ids in them.
+/// Serves the status pages, and their content as JSON.
+struct PageRoutes {
+    let core: MasterCore
+    /// The source of the versions in reports and pages.
+    let survey: PeerSurvey
+    /// The lookups of file ids that the status page has in flight.
+    let fileChecks = FileChecks()
+
+    func report(_ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
+        guard request.method == .get || request.method == .head else {
+            return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
+        }
+        Task(executorPreference: ListingExecutor.shared) {
+            let peers = await survey.versions(core)
+            var reply = ClusterReport(core: core).reply(
+                peers, isForwarded: request.hasHeader("x-weed-forwarded"),
+                pretty: !(request.query["pretty"] ?? "").isEmpty)
+            if !showsCookies {
+                reply.body = ByteBuffer(bytes: CookieMask.json(reply.body.readableBytesView))
+            }
+            reply.sendLater(request, exchange)
+        }
+    }
+
+    func page(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
+        let isReading = request.method == .get || request.method == .head
+        guard isReading || route == .page || route == .ownPage else {
+            return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
+        }
+        // A replica's error may name the true cookie of a file that was looked up with a wrong one.
+        let showsCookies = route != .filePage && showsCookies
+        Task(executorPreference: ListingExecutor.shared) {
+            let reply: Reply
+            do throws(PageFailure) {
+                reply = .page(200, try await html(route, request), showsCookies: showsCookies)
+            } catch {
+                reply = .page(error.status, error.html(core), showsCookies: showsCookies)
+            }
+            reply.sendLater(request, exchange)
+        }
+    }
+
+    /// Responds with 401 and a page, because a browser shows nothing useful for an empty body.
+    func refuseFilePage(_ request: HTTPRequest, _ exchange: Exchange) {
+        let refusal = core.policy.refusal(of: Caller(exchange.remoteAddress), on: "master")
+        let failure = PageFailure(401, "This address may not look up files", refusal)
+        var reply = Reply.page(failure.status, failure.html(core), showsCookies: false)
+        reply.refusal = refusal
+        reply.send(request, exchange)
+    }
+
+    private func html(_ route: Route, _ request: HTTPRequest) async throws(PageFailure) -> HTML {
+        let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
+        switch route {
+        case .volumePage: return try VolumePage.html(core, id: request.query["id"] ?? "", address)
+        case .filePage:
+            return try await FilePage.html(
+                core, id: request.query["fid"] ?? "", fileChecks, address)
+        default:
+            let peers = await survey.versions(core)
+            return StatusPage.html(core, address, peers)
+        }
+    }
+}
+
+extension Reply {
+    fileprivate static func page(_ status: Int, _ page: HTML, showsCookies: Bool) -> Reply {
+        let text = showsCookies ? page.markup : CookieMask.text(page.markup)
+        return Reply(status: status, contentType: Reply.html, body: ByteBuffer(string: text))
+    }
+}

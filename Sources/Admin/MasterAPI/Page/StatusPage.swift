@@ -1,0 +1,165 @@
+import Cluster
+import HTTPClient
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// The master's HTML status page, which shows health issues and their remedies first.
+enum StatusPage {
+    /// The prefixes that keep the query parameters of the page's tables apart, one per table.
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-"]
+
+    /// The maximum number of settings whose usable space is among the key figures.
+    private static let usableLimit = 3
+
+    /// Returns a page of this master that has no content yet.
+    static func frame(
+        _ core: MasterCore, about subject: String = "", _ issues: [HealthIssue] = [],
+        verdict: String
+    ) -> Page {
+        let name = "weed master \(core.advertised)"
+        return Page(
+            subject.isEmpty ? name : "\(subject) – \(name)", healthIssues: issues, verdict: verdict,
+            sections: [],
+            footer: "Version \(core.configuration.version), cluster \(core.topologyID)")
+    }
+
+    /// Returns the link to the status page, further links, and the form that looks up a file id.
+    static func navigation(_ core: MasterCore, _ links: HTML = "") -> HTML {
+        #"<nav><a href="/">Cluster status</a> \#(links)</nav>\#(lookup(core))"#
+    }
+
+    private static func lookup(_ core: MasterCore) -> HTML {
+        core.configuration.disableHTTP ? "" : FilePage.form
+    }
+
+    /// Links to a server's own page by its internal address; the public one may serve only reads.
+    static func link(toServer address: String) -> HTML {
+        guard let url = PublicURL(server: address)?.url(path: "/ui/index.html") else {
+            return "\(address)"
+        }
+        return #"<a href="\#(url)">\#(address)</a>"#
+    }
+
+    static func html(
+        _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions()
+    ) -> HTML {
+        let view = ClusterView.of(core)
+        let masters = MasterRow.rows(core, view.masters, peers)
+        var page = frame(core, HealthIssues(core: core).all(view), verdict: "")
+        if !masters.isEmpty {
+            page.facts = [
+                ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")
+            ]
+        }
+        let own = Table<MasterRow>.masters(address).html(masters, of: masters.count)
+        page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
+        if let leader = view.leader {
+            let topology = leader.view.topology
+            let volumes = VolumeTableRow.rows(topology)
+            let summary = ClusterSummary(
+                leader, defaultReplication: core.configuration.defaultReplication)
+            describe(summary, volumes, on: &page)
+            page.summary += lookup(core)
+            if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
+                page.verdict = "All volumes are in SeaweedFS's shards"
+            }
+            if leader.health.isWarmingUp { page.verdict = "Checking replication" }
+            let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
+            page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
+            page.sections += sections(leader.view, volumes, address, core.advertised)
+            if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
+                let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
+                page.sections.append(Page.Section(id: "jobs", title: "Jobs", body: table))
+            }
+        } else if let leader = view.masters.shownLeader {
+            page.verdict = "The leader is \(leader.http)"
+            let url = PublicURL(server: leader.http)?.url(path: "/") ?? ""
+            page.summary = """
+                <p>This master is a follower. <a href="\(url)">The leader's page</a> lists volume \
+                servers and volumes.</p>
+                """
+        }
+        page.sections.append(core.events.section)
+        return page.html
+    }
+
+    /// Sets the page's headline and the cluster totals.
+    private static func describe(
+        _ summary: ClusterSummary, _ volumes: [VolumeTableRow], on page: inout Page
+    ) {
+        var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
+        for volume in volumes {
+            files &+= volume.files
+            bytes &+= volume.size
+            garbage &+= volume.garbage
+            if volume.copies == 1, volume.files > 0 { single += 1 }
+        }
+        let servers = summary.serversUp + summary.serversDown
+        guard servers > 0 else {
+            page.verdict = "This master is ready"
+            return
+        }
+        if page.healthIssues.allSatisfy({ $0.effect == .note }) {
+            page.verdict =
+                volumes.isEmpty
+                ? "Ready for the first file" : "Healthy: \(CopyCount.actual(summary.copies))"
+        } else {
+            page.verdict = "The cluster needs attention"
+        }
+        page.facts += [
+            ("Servers up", "\(summary.serversUp) of \(servers)"), ("Files", HTML.number(files)),
+            ("Stored", Quantity.size(bytes)), ("Garbage", Quantity.size(garbage)),
+            ("Free, raw", Quantity.size(summary.freeBytes)),
+        ]
+        if let protection = summary.protection {
+            page.facts.append(("Encoded volumes can lose", protection.description))
+        }
+        page.facts += summary.usable.prefix(usableLimit).map { space in
+            let disk = space.diskType.isEmpty ? "" : " on \(space.diskType)"
+            return ("Usable with \(space.replication)\(disk)", Quantity.size(space.bytes))
+        }
+        guard single > 0 else { return }
+        page.summary = """
+            <p>A disk failure would lose files: \(Advice.count(single, "volume", "keeps", "keep")) \
+            them in one copy, as configured. Upload with <code>replication=001</code> for two copies.</p>
+            """
+    }
+
+    private static func sections(
+        _ disks: [DiskRow], _ absent: [AbsentServer], _ address: TableQuery, _ master: String
+    ) -> [Page.Section] {
+        let servers = Table<DiskRow>.disks(address, master: master)
+        let found = disks.filter { $0.isFound(by: servers.search) }
+        let first = Page.Section(
+            id: "servers", title: "Volume servers and disks",
+            body: servers.html(found, of: disks.count))
+        guard !absent.isEmpty else { return [first] }
+        let table = Table<AbsentServer>.absent(address).html(absent, of: absent.count)
+        return [
+            first, Page.Section(id: "absent", title: "Disconnected servers and disks", body: table),
+        ]
+    }
+
+    private static func sections(
+        _ view: LeaderView, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
+    ) -> [Page.Section] {
+        let (topology, collections) = (view.topology, CollectionRow.rows(view, rows))
+        let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
+        let layouts = topology.shownLayouts
+        return [
+            Page.Section(
+                id: "volumes", title: "Volumes",
+                body: volumes.html(
+                    topology.found(rows, by: volumes.search), of: rows.count)),
+            Page.Section(
+                id: "collections", title: "Collections",
+                body: Table<CollectionRow>.collections(address).html(
+                    collections, of: collections.count)),
+            Page.Section(
+                id: "layouts", title: "Volumes by setting",
+                body: Table<Layout>.layouts(address).html(layouts, of: layouts.count)),
+        ]
+    }
+}

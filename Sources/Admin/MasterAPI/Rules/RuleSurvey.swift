@@ -1,0 +1,110 @@
+import Allocation
+import Cluster
+import Master
+import Metrics
+import Model
+import Pages
+import ReplicaControl
+
+/// What rules mean for the collections that exist: their use of quotas, and the steps that are due.
+struct RuleSurvey {
+    private let view: LeaderView
+    /// The selected collections that have volumes, sorted by name.
+    let collections: [(name: String, state: CollectionState)]
+    /// The indexes of each collection's layouts.
+    private let layouts: [ExactName: [Int]]
+
+    /// Surveys the selected collections under the stored rules, or the `rules` of a dry run.
+    init(
+        _ view: LeaderView, _ rules: RuleTable? = nil,
+        where isSelected: (String) -> Bool = { _ in true }
+    ) {
+        let topology = view.topology
+        self.view = view
+        collections = topology.collections.all(rules ?? topology.catalog.rules, where: isSelected)
+        let selected = topology.layouts.indices.filter {
+            isSelected(topology.layouts[$0].key.collection)
+        }
+        layouts = Dictionary(grouping: selected) { ExactName(topology.layouts[$0].key.collection) }
+    }
+
+    /// Returns the rules, each with the surveyed collections to which it applies.
+    func reports(of rules: [CollectionRule]) -> [RuleReport] {
+        let covered = Dictionary(grouping: collections, by: \.state.rule?.name)
+        return rules.map { RuleReport($0, collections: covered[$0.name]?.map(report) ?? []) }
+    }
+
+    /// Reports one collection; with a life cycle, this looks at each of its plain volumes.
+    func report(_ name: String, _ state: CollectionState) -> RuleReport.Collection {
+        var report = RuleReport.Collection(
+            name: name, bytes: state.bytes, overQuota: state.isOverQuota)
+        guard let rule = state.rule, rule.hasLifeCycle else { return report }
+        let topology = view.topology
+        let plain = (layouts[ExactName(name)] ?? []).flatMap { topology.layouts[$0].volumes }
+            .filter { topology.encodedVolumes[$0] == nil }
+        report.addDueWork(
+            of: plain.sorted(), under: rule, topology, view.scheduler, view.conditions)
+        return report
+    }
+
+    /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
+    func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
+        guard rule.encodeAfterSeconds != nil || rule.shards != nil else { return nil }
+        let topology = view.topology
+        let existing = collections.filter { $0.state.rule?.name == rule.name }
+            .flatMap { layouts[ExactName($0.name)] ?? [] }.map { topology.layouts[$0] }
+            .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }.map(\.key)
+        let future = LayoutKey(
+            replication: rule.replication ?? defaultReplication, diskType: rule.diskType ?? "")
+        let settings = Set(
+            (existing + [future]).map {
+                LayoutKey(replication: $0.replication, diskType: rule.moveTo ?? $0.diskType)
+            })
+        let warnings = settings.compactMap { key in
+            EncodingForecast.warning(
+                encoding: key.replication, as: rule.shards ?? view.scheduler.settings.encodeRatio,
+                on: topology.connectedServers.filter {
+                    $0.diskTypes.contains(key.diskType) && !topology.isDrained($0)
+                })
+        }
+        return warnings.isEmpty ? nil : Set(warnings).sorted().joined(separator: "; ")
+    }
+
+    private var quotas: [(name: String, state: CollectionState, quota: UInt64)] {
+        collections.compactMap { name, state in state.rule?.quotaBytes.map { (name, state, $0) } }
+    }
+
+    /// Notes the collections that have reached their quota, which is as the operator intended.
+    func issues(_ advice: Advice) -> [HealthIssue] {
+        let full = quotas.filter(\.state.isOverQuota)
+        guard let first = full.first?.state.rule?.name.text else { return [] }
+        let reasons = full.map { name, state, quota in
+            "\(name.shellWord): \(Quantity.size(state.bytes)) of \(Quantity.size(quota))"
+        }
+        let raise = "collection set -quota=<size> -master=\(advice.master.shellWord) "
+        return [
+            HealthIssue(
+                .note, "\(Advice.count(full.count, "collection", "has", "have")) reached the quota",
+                reasons: reasons.limited,
+                remedy: "New files are refused there. Delete files, or raise the quota: "
+                    + "`weed \(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`")
+        ]
+    }
+
+    func write(to text: inout MetricsText) {
+        let quotas = quotas
+        text.gauge("weed_collection_bytes", "Live bytes of a collection that has a quota.") {
+            for one in quotas { $0.add(["collection": one.name], one.state.bytes) }
+        }
+        text.gauge("weed_collection_quota_bytes", "The quota of a collection.") {
+            for one in quotas { $0.add(["collection": one.name], one.quota) }
+        }
+        text.gauge("weed_blocked_rule_steps", "Volumes that cannot take the step that is due.") {
+            $0.add(view.scheduler.blockedSteps.count)
+        }
+        text.gauge(
+            "weed_diverted_collections",
+            "Collections whose uploads have recently gone to -moveTo, for lack of room."
+        ) { $0.add(view.topology.collections.divertedCollections(now: view.topology.now).count) }
+    }
+}
