@@ -19,7 +19,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
 from cells import Fault, check
 from checked_files import Files
-from erasure_cluster import Cluster, Node
+from local_cluster import Cluster, Node
 from harness import LOOPBACK, fail, find_weed, say
 
 JUMP = 40 * 86400

@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 from cells import Fault, check
 from checked_files import Files
 from cluster import find_original
-from erasure_cluster import Node
+from local_cluster import Node
 from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
 from seaweedfs_shards import SeaweedFSCluster
 from skips import skip

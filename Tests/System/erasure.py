@@ -29,7 +29,7 @@ from cells import Fault, check
 from checked_files import Files, digest, in_parallel, real_files
 from cluster import Cluster as MixedCluster
 from cluster import find_original
-from erasure_cluster import TIMEOUT, Cluster, Node
+from local_cluster import TIMEOUT, Cluster, Node
 from harness import Client, Scratch, base_parser, fail, find_weed, megabytes, say, seeded, upload
 from skips import skip
 

@@ -29,7 +29,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 from cells import Fault, check
 from checked_files import Files
 from cluster import find_original
-from erasure_cluster import Cluster
+from local_cluster import Cluster
 from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
 from shell import Tools
 from skips import skip

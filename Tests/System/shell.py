@@ -25,7 +25,7 @@ import private_network
 from cells import Fault, check
 from checked_files import Files
 from cluster import find_original
-from erasure_cluster import Cluster, Node
+from local_cluster import Cluster, Node
 from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
 from seaweedfs_shards import SeaweedFSCluster
 from skips import skip

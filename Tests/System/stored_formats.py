@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/lib"))
 from cells import check  # noqa: E402
 from checked_files import Files  # noqa: E402
-from erasure_cluster import Cluster  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
 from harness import Scratch, base_parser, find_weed, say  # noqa: E402
 
 

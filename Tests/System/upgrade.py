@@ -15,7 +15,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 from cells import Fault, check
 from checked_files import Files
-from erasure_cluster import Cluster
+from local_cluster import Cluster
 from harness import Scratch, base_parser, fail, find_weed, say, seeded
 from skips import skip
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from cells import Fault, check
-from erasure_cluster import Cluster
+from local_cluster import Cluster
 from harness import Answer, multipart
 
 DELETED = "deleted"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from cells import check, run
 from checked_files import DELETED, Files, digest
-from erasure_cluster import Cluster, Node
+from local_cluster import Cluster, Node
 from harness import say
 from takeover_cluster import known_flags
 
