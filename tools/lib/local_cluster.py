@@ -1,4 +1,4 @@
-"""A cluster of real processes on loopback, with the operations that checks of erasure coding need."""
+"""A cluster of real processes on loopback, which is the harness of the system checks."""
 
 import contextlib
 import json
@@ -48,7 +48,7 @@ class Node(Server):
 
 class Cluster:
     def __init__(self, weed: str, base: Path, timeout: float = TIMEOUT) -> None:
-        base.mkdir()
+        base.mkdir(exist_ok=True)
         self.weed, self.base, self.timeout = weed, base, timeout
         self.masters: list[Node] = []
         self.servers: list[Node] = []
@@ -75,7 +75,7 @@ class Cluster:
 
     def node(self, role: str, port: int, *flags: str) -> Node:
         directory = self.base / f"{role}-{port}"
-        directory.mkdir()
+        directory.mkdir(exist_ok=True)
         place = [f"-ip={LOOPBACK}", f"-ip.bind={LOOPBACK}", f"-port={port}", f"-{'mdir' if role == 'master' else 'dir'}={directory}"]
         self.nodes.append(Node([*self.program(f"hosts/{LOOPBACK}"), role, *place, *flags], directory, port))
         return self.nodes[-1]
