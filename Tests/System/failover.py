@@ -10,31 +10,26 @@ import os
 import random
 import subprocess
 import sys
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/lib"))
-from harness import LOOPBACK, ROOT, Client, Scratch, assign, base_parser, fail, find_weed, free_ports, say, seeded, upload
-from masters import IdLog, Server, ask, is_one_cluster, the_leader, wait_until
+from harness import ROOT, Client, Scratch, assign, base_parser, fail, find_weed, say, seeded, upload
+from local_cluster import Cluster
+from masters import IdLog, ask, is_one_cluster, the_leader, wait_until
 
 SECONDS = 30
 FILE_BYTES = 50_000
 
 
-class Cluster:
+class Failover(Cluster):
     def __init__(self, options):
-        self.weed, self.base = find_weed(options.weed), Scratch(options, "failover").path
+        super().__init__(os.path.abspath(find_weed(options.weed)), Path(Scratch(options, "failover").path), SECONDS)
         self.random = random.Random(seeded(options.seed, "failover"))
         self.files, self.ids = {}, IdLog()
-        ports = set()
-        while len(ports) < 4:
-            ports.update(free_ports())
-        self.volume_port, *ports = list(ports)[:4]
-        peers = ",".join(f"{LOOPBACK}:{port}" for port in ports)
-        self.masters = [self.start("master", port, f"-mdir={self.base}/{port}", f"-peers={peers}") for port in ports]
-
-    def start(self, role, port, *flags):
-        words = [self.weed, role, f"-ip={LOOPBACK}", f"-ip.bind={LOOPBACK}", f"-port={port}", *flags]
-        return Server(f"{role}-{port}", words, f"{self.base}/{port}.log", port).start()
+        self.start(0, masters=3)
+        # The volume server is given only the master that will die, and has to find the next leader by itself.
+        self.volume = self.node("volume", self.free_port(), "-preStopSeconds=0", f"-mserver={self.leader().address}").start()
 
     def leader(self):
         wait_until("one cluster", lambda: is_one_cluster(self.masters, 3), SECONDS, self.masters)
@@ -68,7 +63,7 @@ class Cluster:
 
     def tool(self, name, *words):
         """Runs one of the users' scripts on the volume server's directory."""
-        done = subprocess.run([f"{ROOT}/tools/{name}", *words, f"-dir={self.base}/volume"], capture_output=True, text=True,
+        done = subprocess.run([f"{ROOT}/tools/{name}", *words, f"-dir={self.volume.directory}"], capture_output=True, text=True,
                               env={**os.environ, "WEED_BINARY": self.weed}, timeout=SECONDS, check=False)
         if done.returncode != 0:
             fail(f"tools/{name} {' '.join(words)} ends with {done.returncode}:\n{done.stdout}{done.stderr}")
@@ -93,7 +88,7 @@ class Cluster:
         self.check_index()
 
     def compact(self, deleted):
-        path = f"{self.base}/volume/{deleted.split(',')[0]}.dat"
+        path = f"{self.volume.directory}/{deleted.split(',')[0]}.dat"
         before = os.path.getsize(path)
         self.tool("compact-volume")
         if (freed := before - os.path.getsize(path)) < FILE_BYTES:
@@ -106,11 +101,8 @@ def stop(server):
 
 
 def main():
-    cluster = Cluster(base_parser(__doc__).parse_args())
-    leader = cluster.leader()
-    # The volume server is given only the master that will die, and has to find the next leader by itself.
-    volume = cluster.start("volume", cluster.volume_port, f"-dir={cluster.base}/volume", "-preStopSeconds=0",
-                           f"-mserver={LOOPBACK}:{leader.port}")
+    cluster = Failover(base_parser(__doc__).parse_args())
+    volume = cluster.volume
     cluster.store_and_read(cluster.masters, volume)
     leader = cluster.leader()
     leader.kill()
