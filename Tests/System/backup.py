@@ -31,6 +31,7 @@ sys.path.insert(0, str(ROOT / "tools/lib"))
 import private_network  # noqa: E402
 from cluster import find_original  # noqa: E402
 from harness import Client, assign, fail, say  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
@@ -62,31 +63,22 @@ def eventually(condition, what):
         time.sleep(0.1)
 
 
-class Cluster:
-    """A master and volume servers; leaving the block kills them and removes their directories."""
+class Site:
+    """A cluster and its clients; leaving the block kills the servers and removes their directories."""
 
     def __init__(self, base, servers):
-        self.base, self.ports, self.processes = base, [8081 + n for n in range(servers)], []
+        self.cluster, self.ports = Cluster(BINARY, base), [8081 + n for n in range(servers)]
         self.local = threading.local()
 
     def __enter__(self):
-        self.base.mkdir()
-        self.start("master", "-peers=none", f"-mdir={self.base}/master")
-        for port in self.ports:
-            self.start("volume", f"-port={port}", MASTER, f"-dir={self.base}/{port}", "-max=40", "-sync=none")
-        eventually(lambda: self.call(9333, "GET", "/dir/status").body.count(b'"PublicUrl"') == len(self.ports), "the servers")
+        self.cluster.masters = [self.cluster.node("master", 9333, "-peers=none").start()]
+        self.cluster.join(*(self.cluster.node("volume", port, MASTER, "-max=40", "-sync=none") for port in self.ports))
         return self
 
     def __exit__(self, *_):
-        for process in self.processes:
-            process.kill()
-            process.wait()
-        shutil.rmtree(self.base)
-
-    def start(self, *words):
-        with (self.base.parent / "servers.log").open("ab") as log:
-            command = [BINARY, *words, "-ip=127.0.0.1"]
-            self.processes.append(subprocess.Popen(command, stdout=log, stderr=log, env=ENVIRONMENT))
+        self.cluster.close()
+        for node in self.cluster.nodes:
+            shutil.rmtree(node.directory)
 
     def client(self, port):
         return self.local.__dict__.setdefault(port, Client(port, TIMEOUT))
@@ -232,7 +224,7 @@ def check(base):
     subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={4 * TREE_BYTES}", "none", disk], check=True)
     try:
         files = {}
-        with Cluster(base / "old", 3) as cluster:
+        with Site(base / "old", 3) as cluster:
 
             def store(number, path):
                 content = Path(path).read_bytes()
@@ -259,7 +251,7 @@ def check(base):
             say(f"meanwhile: {load.counts}")
             loaded = json.loads(weed("restore", f"-dir={directory}", "-list", "-o=json"))[-1]["generation"]
             weed("backup", MASTER, f"-dir={directory}")
-        with Cluster(base / "new", 3) as cluster:
+        with Site(base / "new", 3) as cluster:
             weed("restore", MASTER, f"-dir={directory}")
             compare(cluster, files, load.deleted)
             say(f"restored the last generation: {len(files)} files are equal, {len(load.deleted)} stay deleted")
@@ -267,7 +259,7 @@ def check(base):
             numbers = [(int(fid.split(",")[0]), int(fid.split(",")[1][:-8], 16)) for fid in [fresh, *files, *load.deleted]]
             if not all(numbers[0][0] > volume and numbers[0][1] > key for volume, key in numbers[1:]):
                 fail(f"{fresh} is not above every id of the old cluster")
-        with Cluster(base / "new", 2) as cluster:
+        with Site(base / "new", 2) as cluster:
             weed("restore", MASTER, f"-dir={directory}", f"-generation={loaded}")
             compare(cluster, before, [])
             say(f"restored generation {loaded}, made under load: the {len(before)} files from before it are equal")
@@ -301,7 +293,7 @@ def cost(binary, directory, *flags):
 def measure(base, peer):
     directory, missed, memory = base / "backup", [], []
     scale = float(os.environ.get("SCALE", "1"))
-    with Cluster(base / "cluster", 1) as cluster:
+    with Site(base / "cluster", 1) as cluster:
 
         def fill(collection, count, size):
             weed("benchmark", MASTER, f"-collection={collection}", f"-n={count}", f"-size={size}", "-c=64", "-read=false")
@@ -317,7 +309,7 @@ def measure(base, peer):
             memory.append(ours[1])
             if ours[0] > theirs[0]:
                 missed.append(f"processor time for {count} files")
-            data = base / f"cluster/{cluster.ports[0]}/c{volume}_{volume}.dat"
+            data = base / f"cluster/volume-{cluster.ports[0]}/c{volume}_{volume}.dat"
             before = (directory / data.name).stat().st_size
             fill(f"c{volume}", max(count // 100, 1), size)
             sent = loopback_bytes()
