@@ -8,6 +8,7 @@ The binary is WEED_BINARY. The servers use the default ports in a network namesp
 """
 
 import argparse
+import contextlib
 import collections
 import http.client
 import json
@@ -27,6 +28,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
 import private_network  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WEED_")}
@@ -65,38 +67,22 @@ def scrub_status(server):
     return json.loads(request("GET", server, "/status")[1])["Scrub"]
 
 
-class Cluster:
-    def __init__(self, base, servers, *flags):
-        self.base, self.processes = base, []
-        self.start("master", "-peers=none", f"-mdir={base}/master", "-vacuumIntervalSeconds=0", "-auditIntervalSeconds=5")
-        for side, server in enumerate(servers):
-            (base / str(side)).mkdir()
-            port = server.split(":")[1]
-            self.start("volume", f"-master={MASTER}", f"-port={port}", f"-dir={base}/{side}", "-preStopSeconds=0", *flags)
-        self.servers = servers
+@contextlib.contextmanager
+def running(base, servers, volumes, *flags):
+    """Runs a cluster on the default ports, with the volumes that the query `volumes` creates."""
+    with contextlib.closing(Cluster(BINARY, base)) as cluster:
+        cluster.masters = [cluster.node("master", 9333, "-peers=none", "-vacuumIntervalSeconds=0", "-auditIntervalSeconds=5").start()]
+        try:
+            cluster.join(*(cluster.node("volume", int(server.split(":")[1]), cluster.master_flag, *flags) for server in servers))
+            cluster.wait("volumes", lambda: cluster.ask(f"/vol/grow?{volumes}"))
+            yield cluster
+        except BaseException:
+            print(*(node.log() for node in cluster.nodes), sep="\n", file=sys.stderr)
+            raise
 
-    def __enter__(self):
-        return self
 
-    def __exit__(self, kind, *_):
-        for process in self.processes:
-            process.kill()
-            process.wait()
-        if kind:
-            print((self.base / "log").read_text(errors="replace")[-3000:], file=sys.stderr)
-
-    def start(self, *words):
-        with (self.base / "log").open("ab") as log:
-            command = [BINARY, *words, "-ip=127.0.0.1"]
-            self.processes.append(subprocess.Popen(command, stdout=log, stderr=log, cwd=self.base, env=ENVIRONMENT))
-
-    def grow(self, query):
-        eventually(lambda: all(s.encode() in request("GET", MASTER, "/dir/status")[1] for s in self.servers), "servers")
-        eventually(lambda: request("POST", MASTER, f"/vol/grow?{query}")[0] == 200, "volumes")
-
-    def weed(self, *words):
-        command = [BINARY, *words, f"-master={MASTER}"]
-        return subprocess.run(command, capture_output=True, text=True, check=False, cwd=self.base, env=ENVIRONMENT)
+def weed(*words):
+    return subprocess.run([BINARY, *words, f"-master={MASTER}"], capture_output=True, text=True, check=False, env=ENVIRONMENT)
 
 
 def key_of(fid):
@@ -204,9 +190,9 @@ class Load:
 class Round:
     """Damage to both replicas of every volume that leaves one good copy of each file."""
 
-    def __init__(self, base, load, generator):
+    def __init__(self, cluster, load, generator):
         self.generator, self.kinds = generator, collections.Counter()
-        self.paths = {(int(path.stem), side): path for side in (0, 1) for path in (base / str(side)).glob("*.dat")}
+        self.paths = {(int(path.stem), side): path for side in (0, 1) for path in cluster.servers[side].directory.glob("*.dat")}
         self.before = {replica: path.read_bytes() for replica, path in self.paths.items()}
         self.records = {replica: records(data) for replica, data in self.before.items()}
         stored = {key_of(fid) for fid in load.files}
@@ -278,11 +264,10 @@ class Round:
 def survive_damage(base, seed):
     print(f"seed {seed}", flush=True)
     generator, kinds = random.Random(seed), collections.Counter()
-    with Cluster(base, SERVERS, f"-max={VOLUMES}", f"-scrubPeriodSeconds={PERIOD}") as cluster:
-        cluster.grow(f"count={VOLUMES}&replication=001")
+    with running(base, SERVERS, f"count={VOLUMES}&replication=001", f"-max={VOLUMES}", f"-scrubPeriodSeconds={PERIOD}") as cluster:
         load = Load(seed)
         for number in range(ROUNDS):
-            damage = Round(base, load, generator)
+            damage = Round(cluster, load, generator)
             damage.damage(DAMAGES // ROUNDS)
             if number % 2:
                 request("POST", MASTER, "/vol/vacuum?garbageThreshold=0.0001")
@@ -297,29 +282,28 @@ def survive_damage(base, seed):
             load.problems += [f"{server}/{fid} is back" for fid in load.deleted if request("GET", server, f"/{fid}")[0] != 404]
         assert not load.problems, load.problems[:5]
         for words in (["volume", "verify", "-all"], ["cluster", "status"]):
-            done = cluster.weed(*words)
+            done = weed(*words)
             assert done.returncode == 0, done.stdout + done.stderr
         assert " s ago" in done.stdout, done.stdout
-        assert "although none is damaged" not in (base / "log").read_text(errors="replace"), "an audit raised a false alarm"
+        assert not any("although none is damaged" in node.log(10**9) for node in cluster.nodes), "an audit raised a false alarm"
         print(f"ok: {dict(kinds)}; {dict(load.counts)}")
 
 
 def measure_latency(base):
     """400 MB in a period of 24 s are scrubbed at about 55 MB/s, the rate that a disk of 20 TB needs by default."""
-    with Cluster(base, SERVERS[:1], "-max=1", "-scrubPeriodSeconds=24", "-sync=none") as cluster:
-        cluster.grow("count=1&collection=benchmark")
+    with running(base, SERVERS[:1], "count=1&collection=benchmark", "-max=1", "-scrubPeriodSeconds=24", "-sync=none") as cluster:
         common = ["benchmark", "-size=4096", f"-list={base}/list", "-o=json"]
-        assert cluster.weed(*common, "-n=100000", "-read=false").returncode == 0
+        assert weed(*common, "-n=100000", "-read=false").returncode == 0
         os.sync()
         rises = []
         for is_cached in (True, False):
             p99s, end = {True: [], False: []}, time.monotonic() + 42
             while time.monotonic() < end:
                 if not is_cached:
-                    with (base / "0/benchmark_1.dat").open("rb") as file:
+                    with (cluster.servers[0].directory / "benchmark_1.dat").open("rb") as file:
                         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
                 before = scrub_status(SERVERS[0])
-                done = cluster.weed(*common, "-write=false", f"-n={20000 if is_cached else 5000}")
+                done = weed(*common, "-write=false", f"-n={20000 if is_cached else 5000}")
                 assert done.returncode == 0, done.stderr
                 after = scrub_status(SERVERS[0])
                 is_scrubbing = ["Position" in status["Volumes"][0] for status in (before, after)]
