@@ -27,9 +27,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
-from cluster import free_port  # noqa: E402
 from harness import LOOPBACK, Scratch, fail, say  # noqa: E402
-from masters import Server, ask, is_leader, is_one_cluster, the_leader, wait_until  # noqa: E402
+from local_cluster import Cluster, Node  # noqa: E402
+from masters import ask, is_leader, is_one_cluster, the_leader, wait_until  # noqa: E402
 from processes import processor_seconds  # noqa: E402
 from simulated_servers import Fleet  # noqa: E402
 
@@ -41,8 +41,11 @@ COMPARED_ROWS, TIMEOUT = 1_000_000, 1800
 LISTING_BYTES = 100_000_000
 
 
-class Cluster:
+class Trial:
+    """Real masters under a fleet of simulated volume servers."""
+
     def __init__(self, options, base):
+        cluster = Cluster(BINARY, base)
         self.options, self.base, self.problems = options, base, []
         self.volumes = options.servers // options.copies * options.volumes
         self.replicas = self.volumes * options.copies
@@ -51,15 +54,12 @@ class Cluster:
         self.saved = base / f"servers-{options.servers}x{options.volumes}x{options.copies}.pickle"
         ports, states = pickle.loads(self.saved.read_bytes()) if self.saved.exists() else (set(), [])
         while len(ports) < options.masters:
-            ports.add(free_port())
+            ports.add(cluster.free_port())
         for server, volumes in zip(self.fleet.servers, states, strict=False):
             for volume, state in volumes.items():
                 server.set_state(volume, state)
         peers = ",".join(f"{LOOPBACK}:{port}" for port in sorted(ports))
-        self.masters = [
-            Server(f"m{port}", [BINARY, "master", f"-ip={LOOPBACK}", f"-port={port}", f"-peers={peers}",
-                                f"-mdir={base}/m{port}"], base / f"m{port}.log", port).start()
-            for port in sorted(ports)]
+        self.masters = [cluster.node("master", port, f"-peers={peers}").start() for port in sorted(ports)]
         self.loop = asyncio.new_event_loop()
         threading.Thread(target=self.loop.run_forever, daemon=True).start()
         threading.Thread(target=self.follow_leader, daemon=True).start()
@@ -187,7 +187,7 @@ class Cluster:
         follower = next(master for master in self.masters if master is not self.leader)
         node = follower.status()["Node"]
         follower.kill()
-        shutil.rmtree(self.base / follower.name)
+        shutil.rmtree(follower.directory)
         self.wait("the master is removed", lambda: self.weed("raft", "remove", node), 1)
         follower.start()
         took = self.wait("the wiped master votes", lambda: is_one_cluster(self.masters, len(self.masters)), 0.05)
@@ -215,7 +215,7 @@ class Cluster:
         say(f"at rest: {(after - before) / seconds:.1%} of a core, {anonymous + mapped >> 20} MiB resident "
             f"({mapped >> 20} MiB of files), {(anonymous + mapped) // self.replicas} B per replica")
 
-    def read_listing(self, master: Server, path: str) -> tuple[int, int]:
+    def read_listing(self, master: Node, path: str) -> tuple[int, int]:
         """Reads and discards a listing; returns its size and the peak growth of the master's anonymous memory."""
         def anonymous() -> int:
             return int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{master.pid}/status").read_text())[0]) << 10
@@ -279,7 +279,7 @@ def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     base = options.state or Path(Scratch(argparse.Namespace(dir=None, keep=False), "scale").path)
     base.mkdir(parents=True, exist_ok=True)
-    cluster = Cluster(options, base.resolve())
+    cluster = Trial(options, base.resolve())
     cluster.adopt()
     cluster.checksum = cluster.catalog()
     if options.masters > 1:
