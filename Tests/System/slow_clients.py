@@ -21,9 +21,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
-from cluster import free_port  # noqa: E402
 from harness import LOOPBACK, Client, Scratch, assign, fail, multipart, percentiles, say  # noqa: E402
-from masters import Server, ask, wait_until  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
+from masters import ask, wait_until  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 CLIENTS = 2000
@@ -33,35 +33,25 @@ ROUNDS, ROUND_BYTES = 10, 15_000
 FINISHED = 8
 
 
-class Cluster:
+class Target(Cluster):
     """A master, the volume server under test, and another with the only replica of one volume."""
 
     def __init__(self, base):
-        self.base, self.servers = base, []
-        self.master = self.start("master", f"-mdir={base}/master", "-peers=none")
+        super().__init__(BINARY, base, 60)
+        self.start(0)
+        self.master = self.masters[0]
         self.holder = self.start_volume("holder")
-        self.grow("collection=far")
+        self.create("collection=far")
         self.front = self.start_volume("front")
-        self.grow("collection=near&rack=front")
-        self.grow("collection=both&replication=010")
+        self.create("collection=near&rack=front")
+        self.create("collection=both&replication=010")
 
-    def start(self, name, *flags):
-        port = free_port()
-        (self.base / name).mkdir()
-        words = [BINARY, "master" if name == "master" else "volume", f"-ip={LOOPBACK}", f"-port={port}", *flags]
-        self.servers.append(Server(name, words, self.base / f"{name}.log", port).start())
-        return self.servers[-1]
-
-    def start_volume(self, name):
-        server = self.start(name, f"-master={LOOPBACK}:{self.master.port}", f"-dir={self.base}/{name}",
-                            f"-rack={name}", "-max=20", "-threads=2")
-        wait_until(f"{name} joins", lambda: f":{server.port}" in str(ask(self.master.port, "/dir/status")),
-                   60, self.servers, pause=0.1)
+    def start_volume(self, rack):
+        self.join(server := self.new_server(f"-rack={rack}", "-threads=2"))
         return server
 
-    def grow(self, query):
-        wait_until("a volume", lambda: ask(self.master.port, f"/vol/grow?count=1&{query}", 10)[0] == 200,
-                   60, self.servers, pause=0.1)
+    def create(self, query):
+        self.wait("a volume", lambda: self.ask(f"/vol/grow?count=1&{query}"))
 
     def ids(self, collection, count=1):
         replication = "010" if collection == "both" else "000"
@@ -147,7 +137,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keep", action="store_true", help="keep the data directory")
     parser.add_argument("--dir", help="where the data directory is made")
-    cluster = Cluster(Path(Scratch(parser.parse_args(), "slow-clients").path))
+    cluster = Target(Path(Scratch(parser.parse_args(), "slow-clients").path))
     limit = int(re.search(r"stays below (\d+) MiB", (ROOT / "docs/reference/limits.md").read_text())[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
@@ -177,7 +167,7 @@ def main():
         client.close()
     wait_until("the uploads return their memory",
                lambda: ask(cluster.front.port, "/stats/memory", 10)[1]["Memory"]["UploadBytes"] == 0,
-               30, cluster.servers, pause=0.2)
+               30, cluster.nodes, pause=0.2)
 
 
 if __name__ == "__main__":
