@@ -18,39 +18,32 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
-from cluster import free_port  # noqa: E402
 from disk_trouble import compiled  # noqa: E402
 from harness import LOOPBACK, Scratch, fail, say  # noqa: E402
-from masters import Server, ask, is_leader, the_leader, wait_until  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
+from masters import ask, is_leader, the_leader, wait_until  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 SYNC_MS = 500
 
 
-class Cluster:
+class SlowMasters(Cluster):
     """Three masters whose Raft logs can be slowed down, and a volume server."""
 
     def __init__(self, base):
+        super().__init__(BINARY, base, 60)
         library, problem = compiled("disk_fault.c", str(base))
         if not library:
             fail(f"cannot build the fault library: {problem}")
         self.trigger = base / "trigger"
-        ports = set()
-        while len(ports) < 7:
-            ports.add(free_port())
-        *ports, volume_port = ports
-        peers = ",".join(f"{LOOPBACK}:{port}" for port in ports[:3])
+        ports, self.metrics_ports = ([self.free_port() for _ in range(3)] for _ in range(2))
+        peers = ",".join(f"{LOOPBACK}:{port}" for port in ports)
         faults = ["env", f"LD_PRELOAD={library}", f"WEED_FAULT_TRIGGER={self.trigger}",
                   f"WEED_FAULT_DELAY_MS={SYNC_MS}"]
-        self.masters, self.metrics_ports = [], ports[3:]
-        for port, metrics in zip(ports[:3], self.metrics_ports, strict=True):
-            words = [*faults, BINARY, "master", f"-ip={LOOPBACK}", f"-port={port}", f"-peers={peers}",
-                     f"-mdir={base}/m{port}", f"-metricsPort={metrics}"]
-            self.masters.append(Server(f"m{port}", words, base / f"m{port}.log", port).start())
-        words = [BINARY, "volume", f"-ip={LOOPBACK}", f"-port={volume_port}", f"-master={peers}",
-                 f"-dir={base}/volumes", "-max=100"]
-        (base / "volumes").mkdir()
-        self.volume = Server("volume", words, base / "volume.log", volume_port).start()
+        for port, metrics in zip(ports, self.metrics_ports, strict=True):
+            master = self.node("master", port, f"-peers={peers}", f"-metricsPort={metrics}")
+            self.masters.append(master.start(faults + master.words))
+        self.join(self.new_server("-max=100"))
         self.wait_until_ready()
 
     def wait_until_ready(self):
@@ -123,7 +116,7 @@ def main():
     parser.add_argument("seconds", type=int, nargs="?", default=20,
                         help="how long to write with slow disks (default: 20)")
     seconds = parser.parse_args().seconds
-    cluster = Cluster(Path(Scratch(argparse.Namespace(dir=None, keep=False), "slow-disks").path))
+    cluster = SlowMasters(Path(Scratch(argparse.Namespace(dir=None, keep=False), "slow-disks").path))
     missed = []
 
     def report(text, is_met):
