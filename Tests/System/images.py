@@ -279,7 +279,7 @@ class Containment(ServerTest):
         eventually(lambda: not os.path.exists(f"/proc/{worker}") or processes.stat(worker)[0] == "Z")
 
 
-class Cluster(ServerTest):
+class SeveralServers(ServerTest):
     """Beside the server that turns uploads, one that only redirects, and one with a replica."""
 
     flags = ["-volume.images.fix.orientation", "-rack=a"]
