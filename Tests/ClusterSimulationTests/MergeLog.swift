@@ -24,14 +24,19 @@ final class MergeLog {
         let takesLatest: Bool
     }
 
+    private struct Opening {
+        let contents: [Content]
+        let lastAppend: Ticks
+    }
+
     private unowned let world: World
     private var merges: [VolumeID: [Merge]] = [:]
     /// By how much a clock was ahead when it showed each millisecond.
     private var leads: [Ticks: Ticks] = [:]
     /// The readings of clocks that were behind.
     private var lags: [(disk: Ledger.DiskNumber, shown: Ticks, actual: Ticks)] = []
-    /// The times of each key in replicas that were opened, and so knew no original times.
-    private var openings: [VolumeID: [[Ticks?]]] = [:]
+    /// The records that replicas had when they were opened, and whose original times are unknown.
+    private var openings: [VolumeID: [Opening]] = [:]
 
     init(_ world: World) { self.world = world }
 
@@ -48,8 +53,9 @@ final class MergeLog {
 
     /// Notes a replica that a restart, a copy or a move has opened.
     func noteOpening(of volume: Volume, on server: Server) {
+        guard let contents = server.contents(volume.id) else { return }
         openings[volume.id, default: []].append(
-            server.outage.bypassed { (0..<History.keyCount).map(volume.timeOfLastChange) })
+            Opening(contents: contents, lastAppend: Ticks(volume.lastAppend / 1000) - World.origin))
     }
 
     /// Notes a reconciliation that is about to begin.
@@ -120,7 +126,11 @@ final class MergeLog {
             }
             if actual < lost || wasSlow { return .mergeByClocks }
             // Either the older version was appended after the newer change, or that left no record.
-            let isRedated = actual >= began && openings[id, default: []].contains { $0[key] == won }
+            let isRedated =
+                actual >= began
+                && openings[id, default: []].contains {
+                    $0.contents[key] == winner && $0.lastAppend >= won
+                }
             let isRepeated = changes.contains {
                 $0.began == began && ($0.isDelete || $0.restoration != nil)
                     && $0.recordedOn.isDisjoint(with: right.map(\.disk))
@@ -145,6 +155,7 @@ extension Volume {
             let state = (try? summarizedEntry(key)).flatMap({ KeyState(key, $0) })
         else { return nil }
         let appendTime = originalTimes.time(of: state)
+        if entry.isDeleted, appendTime == 0, state.appendTime > 0 { return nil }
         if entry.isDeleted, let row = try? generation.data.thin?.table.row(key),
             appendTime == row.summary.appendTime + 1
         {

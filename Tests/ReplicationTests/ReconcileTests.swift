@@ -33,6 +33,39 @@ import Testing
         #expect(group.traffic.withLock { $0 } == (0, 0, 0))
     }
 
+    @Test func mirroringAReplicaThatNeverHadAFileDoesNotDeleteItInALaterMerge() async throws {
+        let group = try PeerGroup(3)
+        defer { group.close() }
+        try group.put(1, "file", in: 0, 2)
+        group.advance(seconds: 1)
+        _ = try await group.reconciler(0).run(Reconciliation(.mirror, sources: group.peers(1)))
+        #expect(group.texts([1], in: 0) == ["-"])
+        _ = try await group.reconciler(0).run(Reconciliation(.merge, sources: group.peers(1, 2)))
+        #expect(group.texts([1], in: 0) == ["file"])
+    }
+
+    @Test func theCopiesOfAnInterruptedMergeKeepTheirOriginalTimes() async throws {
+        let group = try PeerGroup(4)
+        defer { group.close() }
+        try group.put(1, "old", in: 1)
+        try group.put(2, "other", in: 2)
+        group.advance(seconds: 1)
+        try group.put(1, "new", in: 3)
+        group.advance(seconds: 1)
+        group.interference.withLock {
+            $0 = { peer, _, reply in
+                if peer == 2, !reply.pieces.isEmpty { throw StepError(.unreachable, "gone") }
+            }
+        }
+        await #expect(throws: StepError.self) {
+            _ = try await group.reconciler(0).run(
+                Reconciliation(.merge, sources: group.peers(1, 2)))
+        }
+        #expect(group.texts([1], in: 0) == ["old"])
+        _ = try await group.reconciler(0).run(Reconciliation(.merge, sources: group.peers(3)))
+        #expect(group.texts([1], in: 0) == ["new"])
+    }
+
     @Test("an empty replica is filled page by page; later only the range that differs is listed")
     func manyFiles() async throws {
         let group = try PeerGroup(2)

@@ -38,7 +38,11 @@ struct DifferenceCopier {
             guard let source = takesLatest ? DifferenceCopier.latest(row) : 0,
                 row.others[source]?.content != row.own?.content
             else { continue }
-            winners[row.key] = row.others[source]
+            // A source without any record cannot date the delete, so it must not win a later merge.
+            winners[row.key] =
+                row.others[source]
+                ?? Key(
+                    key: row.key, fingerprint: 0, appendTime: 0, isDeleted: true, isDamaged: false)
             if let version = row.others[source], !version.isDeleted {
                 wanted[source].append(version)
             } else {
