@@ -80,6 +80,23 @@ import Testing
         }
     }
 
+    @Test func aNewLeaderAwaitsTheShardsOfAReplicaThatCanRepairLostFiles() {
+        World.play(racks: [5], seeds: 1...1, hasErasure: true) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            try world.perform(.encode(ShardRatio(data: 4, parity: 1), force: true), for: id)
+            try world.waitForOrder(id)
+            for number in 2...4 { world.machines[number].stop() }
+            try world.run(for: second)
+            try world.perform(.decode(force: true), for: id)
+            try world.expect(world.contents(id, on: 0)?.contains(.damaged) == true, "lost files")
+            world.machines[2].start()
+            world.elect(after: millisecond)
+            try world.run(for: second)
+            let job = try world.perform(.remove(world.key(2), .proof, isTool: false), for: id)
+            try world.expect(job.failure == .refused && world.machines[2].has(id), "a refusal")
+        }
+    }
+
     @Test func theAdviceRemovesExpiredShardsWhoseReplicasAndMastersAreLost() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             let id = try world.makeVolume(1, ttl: TimeToLive(minutes: 1), on: [0, 1])

@@ -30,6 +30,7 @@ extension JobRun {
         guard set.mayHeal(member) else {
             throw StepError(.stale, "the replica on \(member.server.url) is not reconciled yet")
         }
+        let isWarmingUp = try environment.withState { _, _, conditions in conditions.isWarmingUp }
         let others = set.replicas.compactMap(\.observed).filter { $0.directory != member.directory }
         let peers = others.filter { !set.hasDoubtfulBase($0) }.compactMap { $0.peer() }
         var reply = try await direct(member, .heal(from: peers, readsAll: readsAll))
@@ -38,6 +39,8 @@ extension JobRun {
         // A replica without its shards still has its appendix. What it cannot supply does not count
         // as unresolved, or that replica could never be deleted.
         let second = try await direct(member, .heal(from: doubtful, readsAll: false))
+        // A new leader does not know yet whether the shards are missing.
+        if isWarmingUp { reply.unresolved += second.unresolved }
         (reply.status, reply.files) = (second.status, reply.files + second.files)
         return reply
     }
