@@ -128,11 +128,12 @@ struct ErasureDisturbances {
         }
     }
 
-    /// Does what status says, and then what a refusal says.
-    func convert(_ id: VolumeID) {
+    /// Does what status says, and then what a refusal says; returns whether a job was accepted.
+    @discardableResult
+    func convert(_ id: VolumeID) -> Bool {
         // After crashes alone every holder returns, so the operator waits instead of forcing.
-        guard !world.submit(.decode(force: false), id), !world.hasOnlyCrashes else { return }
-        world.submit(.decode(force: true), id)
+        world.submit(.decode(force: false), id)
+            || !world.hasOnlyCrashes && world.submit(.decode(force: true), id)
     }
 
     /// Does the next thing that leads to a step of erasure coding.

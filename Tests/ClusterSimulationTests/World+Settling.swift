@@ -52,7 +52,8 @@ extension World {
             for (id, text) in problems {
                 tell("volume \(id) has not settled: \(text)")
                 if takeovers[id]?.isUnconverted == true, steps(of: id).isEmpty {
-                    erasure.convert(id)
+                    // Status may name other commands first, such as deleting a replica in the way.
+                    if !erasure.convert(id), !hasOnlyCrashes { assist(id) }
                 } else if takeovers[id]?.hasLostIndex == true, !hasOnlyCrashes {
                     submit(.delete, id)
                 } else if !hasOnlyCrashes {
