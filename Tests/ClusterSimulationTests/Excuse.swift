@@ -7,6 +7,7 @@ enum Excuse: String, CaseIterable {
     // These are the lost changes of `docs/guarantees.md`.
     case mergeByClocks = "Merge by clocks"
     case damageBesideFailedWrite = "Damage beside a failed write"
+    case unidentifiedDamage = "Unidentified damage"
     case faultAfterVerification = "Fault after verification"
     case unfinishedCopy = "Unfinished copy"
     case changeWithoutEpoch = "Change without an epoch"
@@ -44,7 +45,7 @@ enum Excuse: String, CaseIterable {
         case .adoption, .compactedDelete, .lostJournal: 0.1
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
-        case .changeWithoutEpoch, .misdatedVersion: 0.01
+        case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
         case .damagedTail, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.

@@ -175,10 +175,12 @@ final class LossChecker {
         if case .file(let number) = loss.record.content {
             isSaved = machine.hasSaved(number, of: id)
         }
-        if isSaved, loss.replacement == .damaged, ledger.hasSeveralVersions(loss.key, of: id),
+        if isSaved, loss.replacement == .damaged,
             world.oracle.volumes[id]?.keys[loss.key].damagedAt != nil
         {
-            return .damageBesideFailedWrite
+            if ledger.hasSeveralVersions(loss.key, of: id) { return .damageBesideFailedWrite }
+            let state = try? machine.server?.volumes[id]?.keyState(NeedleKey(loss.key + 1))
+            if state?.fingerprint == KeyState.unknownFingerprint { return .unidentifiedDamage }
         }
         if isSaved, loss.isMerge, let winner = loss.replacement,
             let excuse = world.merges.excuse(
