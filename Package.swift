@@ -217,12 +217,12 @@ let package = Package(
                 "Platform", "ReplicaControl", "TestSupport", "VolumeCopy", "WireMessages",
             ]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
-        tests(
-            "ClusterSimulationTests",
-            [
+        .testTarget(
+            name: "ClusterSimulationTests",
+            dependencies: [
                 "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Model",
                 "Needles", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
-            ]),
+            ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests("DigestsTests", ["Digests"]),
         tests(
             "ErasureTests",
@@ -289,7 +289,7 @@ let package = Package(
             dependencies: [
                 "Allocation", "Bytes", "DiskSupport", "Log", "Model", "Needles", "Platform", "Raft",
                 "RaftSupport", "TestSupport",
-            ], path: "Tests/Simulation", swiftSettings: strict),
+            ], path: "Tests/Simulation", exclude: ["Cluster", "Years"], swiftSettings: strict),
         tests("SocketsTests", ["Bytes", "Platform", "Sockets", "TestSupport"]),
         tests(
             "VolumeTests",
@@ -309,23 +309,23 @@ let package = Package(
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],
             exclude: ["make-fixtures"], swiftSettings: strict),
-        tests(
-            "YearsSimulationTests",
-            [
+        .testTarget(
+            name: "YearsSimulationTests",
+            dependencies: [
                 "Allocation", "Cluster", "ClusterClient", "Master", "Model", "Platform",
                 "ReplicaControl", "TestSupport",
-            ]),
+            ], path: "Tests/Simulation/Years", swiftSettings: strict),
         .target(
             name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
-            path: "Tests/DiskSupport",
+            path: "Tests/Support/DiskSupport",
             swiftSettings: strict),
         .target(
-            name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
+            name: "RaftSupport", dependencies: ["Raft"], path: "Tests/Support/RaftSupport",
             swiftSettings: strict),
         .target(
             name: "TestSupport", dependencies: ["CSerialTesting", "Digests", "Model", "Platform"],
-            path: "Tests/TestSupport", swiftSettings: strict),
-        .target(name: "CSerialTesting", path: "Tests/CSerialTesting"),
+            path: "Tests/Support/TestSupport", swiftSettings: strict),
+        .target(name: "CSerialTesting", path: "Tests/Support/CSerialTesting"),
     ],
     swiftLanguageModes: [.v6]
 )

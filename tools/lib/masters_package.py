@@ -5,7 +5,7 @@ import shutil
 import sys
 
 PARTS = ["Sources/Coordination/Raft", "Sources/Coordination/Allocation", "Sources/Support/Model", "Sources/Protocol/ReplicaControl",
-         "Tests/RaftSupport", "Tests/Simulation/Masters"]
+         "Tests/Support/RaftSupport", "Tests/Simulation/Masters"]
 FEATURES = """let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
@@ -19,7 +19,7 @@ import PackageDescription
     .target(name: "ReplicaControl", dependencies: ["Model"], path: "Sources/Protocol/ReplicaControl", swiftSettings: features),
     .target(name: "Allocation", dependencies: ["Model", "ReplicaControl"], path: "Sources/Coordination/Allocation", swiftSettings: features),
     .target(
-        name: "RaftSupport", dependencies: ["Raft"], path: "Tests/RaftSupport",
+        name: "RaftSupport", dependencies: ["Raft"], path: "Tests/Support/RaftSupport",
         swiftSettings: features),
     .testTarget(
         name: "SimulationTests", dependencies: ["Raft", "RaftSupport", "Allocation", "Model"],

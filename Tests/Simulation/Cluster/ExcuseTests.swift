@@ -5,7 +5,7 @@ import Testing
 @Suite struct ExcuseTests {
     @Test func theGuaranteesListTheSameLostChanges() throws {
         let root = String(
-            #filePath.dropLast("Tests/ClusterSimulationTests/ExcuseTests.swift".count))
+            #filePath.dropLast("Tests/Simulation/Cluster/ExcuseTests.swift".count))
         let text = String(
             decoding: try PosixDisk().readFile(root + "docs/guarantees.md"), as: UTF8.self)
         let names = text.split(separator: "\n").drop { $0 != "### Lost changes" }.dropFirst()

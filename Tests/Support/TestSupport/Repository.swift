@@ -6,7 +6,7 @@ public enum Repository {
     /// The top of the source tree.
     public static let root: String = {
         let parts = #filePath.split(separator: "/")
-        return "/" + parts.dropLast(3).joined(separator: "/")
+        return "/" + parts.dropLast(4).joined(separator: "/")
     }()
 
     /// Test data.

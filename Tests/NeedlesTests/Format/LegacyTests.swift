@@ -41,7 +41,7 @@ import Testing
 
     static let root: String = {
         var parts = #filePath.split(separator: "/")
-        parts.removeLast(2)
+        parts.removeLast(3)
         return "/" + parts.joined(separator: "/") + "/Fixtures/golden"
     }()
 
