@@ -210,6 +210,7 @@ def system() -> list[Step]:
         Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
+        Step("assertions", "tools/dev/trip-assertions", ("setup",), Lane.BACKGROUND),
         Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "Tests/System/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(binary, ("release", SEAWEEDFS.name), {
