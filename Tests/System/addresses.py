@@ -21,6 +21,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from harness import Scratch, base_parser, fail, find_weed, multipart, say, seeded
 from masters import Clients, IdLog, is_leader
 from named_cluster import MASTER_PORT, PATIENCE, VOLUME_PORT, Lab, NamedClient, enter_namespaces, leaves

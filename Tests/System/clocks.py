@@ -17,6 +17,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from cells import Fault, check
 from checked_files import Files
 from local_cluster import Cluster, Node
@@ -210,7 +211,7 @@ SCENARIOS = {scenario.__name__: scenario for scenario in (
 def main():
     weed = find_weed(None)
     with tempfile.TemporaryDirectory(prefix="clocks-") as base:
-        subprocess.run(["cc", "-shared", "-fPIC", ROOT / "tools/lib/clock_shift.c", "-o", f"{base}/clock.so", "-ldl"], check=True)
+        subprocess.run(["cc", "-shared", "-fPIC", ROOT / "Tests/System/lib/clock_shift.c", "-o", f"{base}/clock.so", "-ldl"], check=True)
 
         def passes(name):
             with contextlib.closing(Lab(weed, Path(base) / name, 60)) as lab:

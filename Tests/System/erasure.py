@@ -25,6 +25,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from cells import Fault, check
 from checked_files import Files, digest, in_parallel, real_files
 from cluster import Cluster as MixedCluster

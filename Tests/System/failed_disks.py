@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
 from cells import Fault, check, run
 from local_cluster import Cluster
 from harness import Scratch, base_parser, fail, find_weed, say, seeded

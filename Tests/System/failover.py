@@ -14,6 +14,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from harness import ROOT, Client, Scratch, assign, base_parser, fail, find_weed, say, seeded, upload
 from local_cluster import Cluster
 from masters import IdLog, ask, is_one_cluster, the_leader, wait_until

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
 from cells import Fault, check
 from checked_files import Files
 from local_cluster import Cluster

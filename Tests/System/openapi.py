@@ -18,6 +18,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 import private_network
 from api_description import PATH, Object, load, objects, operations
 from harness import LOOPBACK, Client, Scratch, assign, base_parser, fail, find_weed, say, seeded, upload

@@ -27,6 +27,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from harness import LOOPBACK, Scratch, fail, say  # noqa: E402
 from local_cluster import Cluster, Node  # noqa: E402
 from masters import ask, is_leader, is_one_cluster, the_leader, wait_until  # noqa: E402

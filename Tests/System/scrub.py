@@ -27,6 +27,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 import private_network  # noqa: E402
 from local_cluster import Cluster  # noqa: E402
 

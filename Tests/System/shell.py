@@ -21,6 +21,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
 import private_network
 from cells import Fault, check
 from checked_files import Files

@@ -21,6 +21,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from harness import LOOPBACK, Client, Scratch, assign, fail, multipart, percentiles, say  # noqa: E402
 from local_cluster import Cluster  # noqa: E402
 from masters import ask, wait_until  # noqa: E402

@@ -18,6 +18,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from disk_trouble import compiled  # noqa: E402
 from harness import LOOPBACK, Scratch, fail, say  # noqa: E402
 from local_cluster import Cluster  # noqa: E402

@@ -21,6 +21,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from cluster import free_port  # noqa: E402
 from disk_trouble import compiled  # noqa: E402
 from harness import LOOPBACK, fail, say  # noqa: E402

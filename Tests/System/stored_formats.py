@@ -20,6 +20,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/lib"))
+sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from cells import check  # noqa: E402
 from checked_files import Files  # noqa: E402
 from local_cluster import Cluster  # noqa: E402

@@ -24,7 +24,7 @@ from harness import fail, say
 BUILD = ROOT / ".build-tsan"
 REPORTS = BUILD / "reports"
 # These files prevent false reports where Swift's own libraries synchronize.
-ANNOTATIONS = {source: BUILD / f"{source.stem}.o" for source in sorted((ROOT / "tools/lib").glob("*_annotations.*"))}
+ANNOTATIONS = {source: BUILD / f"{source.stem}.o" for source in sorted((ROOT / "Tests/System/lib").glob("*_annotations.*"))}
 LINK = [word for output in ANNOTATIONS.values() for word in ("-Xlinker", output)]
 # These tests compute on one thread, so they cannot race, and each would take minutes here.
 SINGLE_THREADED = "/(randomBytesNeverCrash|randomReportsKeep|randomTopologiesHold|holdersAreKnownWhere|theDigestsAgreeExactly)"
@@ -106,7 +106,7 @@ def check_the_sanitizer():
         subprocess.run(["swiftc", "-sanitize=thread", *LINK, "-o", f"{directory}/probe", "-"],
                        input=PROBE, text=True, check=True)
         if (locked := run("probe-locked", f"{directory}/probe")) != (0, "", ""):
-            fail(f"correct synchronization is reported; the annotations in tools/lib may not fit this toolchain: {locked}")
+            fail(f"correct synchronization is reported; the annotations in Tests/System/lib may not fit this toolchain: {locked}")
         code, _, reports = run("probe-racing", f"{directory}/probe race")
         if code != 0 or not reports:
             fail("a planted race is not reported")

@@ -167,7 +167,7 @@ def compiled(name, directory):
     if not compiler:
         return None, "no C compiler"
     library = os.path.join(directory, name.removesuffix(".c") + ".so")
-    source = os.path.join(ROOT, "tools", "lib", name)
+    source = os.path.join(ROOT, "Tests", "System", "lib", name)
     done = subprocess.run(
         [compiler, "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl", "-lpthread"],
         capture_output=True,

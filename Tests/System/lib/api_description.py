@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-PATH = Path(__file__).resolve().parents[2] / "docs/reference/openapi.yaml"
+PATH = Path(__file__).resolve().parents[3] / "docs/reference/openapi.yaml"
 Object = dict[str, Any]
 
 
