@@ -70,14 +70,14 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (uploadOptions, format, collection) = (self, admin.format, collection)
+            let (command, format, collection) = (self, admin.format, collection)
             let outcomes = Outcomes(format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume grow") {
                     () async throws(CommandFailure) in
                     let before = Set(try await cluster.volumes(collection: collection).map(\.id))
                     _ = try await cluster.ask(
-                        MasterPb_Seaweed.volumeGrow, uploadOptions.request, within: .seconds(600))
+                        MasterPb_Seaweed.volumeGrow, command.request, within: .seconds(600))
                     for volume in try await cluster.volumes(collection: collection)
                     where !before.contains(volume.id) {
                         let locations = volume.replicas.map(\.node.http).joined(separator: ", ")

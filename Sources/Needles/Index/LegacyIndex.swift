@@ -21,7 +21,7 @@ struct LegacyIndex {
 
     /// Opens `path`, and detects the entry width by matching entries against the data file.
     ///
-    /// `declared` is the offset size that the volume's `.vif` file states, 4 or 5. It decides if
+    /// `declared` is the offset size that the volume's `.vif` file states, 4 or 5. It is used if
     /// both widths match equally well. Returns `nil` if the file does not exist or the width cannot
     /// be determined.
     init?(

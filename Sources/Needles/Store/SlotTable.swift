@@ -1,6 +1,6 @@
 internal import Model
 
-/// The slots of a store by volume id; every assignment is announced as a change.
+/// The slots of a store by volume id; every change of ``all`` is announced.
 struct SlotTable: Sendable {
     let changes: VolumeChanges
     private(set) var all: [VolumeID: VolumeStore.Slot] = [:]
@@ -33,7 +33,8 @@ struct SlotTable: Sendable {
                 largestFormerID = max(largestFormerID, id)
                 return
             }
-            // Work that has a slot reserved finishes first, so that it cannot replace another slot.
+            // A failed directory keeps its slots in `withdrawn`. A reserved slot goes there only
+            // when its work ends, or that work could replace a new copy in another directory.
             if failures[newValue.directory] != nil, newValue.isSettled {
                 (withdrawn[newValue.directory, default: [:]][id], all[id]) = (newValue, nil)
                 largestFormerID = max(largestFormerID, id)
@@ -48,6 +49,7 @@ struct SlotTable: Sendable {
     mutating func withdraw(_ directory: Int, _ reason: String) -> [VolumeStore.Slot] {
         failures[directory] = reason
         let own = all.values.filter { $0.directory == directory }
+        // Assigning a slot again moves it to `withdrawn`.
         for slot in own { self[slot.name.id] = slot }
         return own
     }
@@ -57,7 +59,7 @@ struct SlotTable: Sendable {
         withdrawn.first { $0.value[id] != nil }.flatMap { failures[$0.key] }
     }
 
-    /// Hands over the withdrawn volumes with an id for closing, and remembers only their names.
+    /// Returns a volume's withdrawn copies for the caller to close, and keeps only their names.
     mutating func takeWithdrawn(_ id: VolumeID) -> [Volume] {
         let volumes = withdrawn.values.compactMap { $0[id]?.volume }
         for volume in volumes {

@@ -114,7 +114,7 @@ extension UploadContext {
             completion: { self.take($0, checksum: checksum) })
     }
 
-    /// Returns the memory that was lent for the announced length, and a stream to take the body.
+    /// Releases the memory reserved for the announced length, and returns a stream for the body.
     func continueAsStream() -> UploadStream {
         release()
         return UploadStream(holding(0))

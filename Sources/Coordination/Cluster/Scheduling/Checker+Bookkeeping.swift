@@ -57,7 +57,7 @@ extension Checker {
         let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
         var row = self.set.row
         // A non-member that is ahead may have been a member since, and have changes of its own. A
-        // member that is ahead is what the row says, unless the row calls the volume deleted.
+        // member that is ahead stays a member, unless the row calls the volume deleted.
         for replica in self.set.replicas.compactMap(\.observed)
         where evidence.newestEpoch(of: replica) > row.epoch
             && (row[replica.directory] != .member || row.stage == .deleted)
@@ -145,7 +145,7 @@ extension Checker {
         }
     }
 
-    /// Has the copies cleaned up that a delayed request made where a replica was already retired.
+    /// Lists for deletion the copies that a delayed request made in place of a retired replica.
     ///
     /// A tool's copy looks the same until it asks to join, so each gets ``joiningTime`` for that.
     private mutating func listLateCopies(_ row: inout VolumeRow) {

@@ -104,12 +104,14 @@ struct Persistence: Sendable {
         }
         if let first = truncateFrom { limit = min(limit, first - 1) }
         if snapshot != nil { limit = 0 }
+        // Another term at that index means that the written entries were replaced since.
         if limit == batch.lastIndex, limit >= log.baseIndex,
             log.term(at: limit) != batch.lastTerm
         {
             return nil
         }
         durableIndex = max(durableIndex, limit)
+        // A snapshot that a later one will replace is not installed.
         return limit >= (installed?.index ?? 0) ? installed : nil
     }
 
