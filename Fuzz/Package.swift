@@ -57,8 +57,6 @@ let package = Package(
         unreached(
             "RPC",
             ["Access", "Bytes", "CNGHTTP2", "Log", "Model", "Sockets", "WireMessages"]),
-        unreached(
-            "MasterClient", ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
         library("Raft", ["Model"]),
         unreached("RaftLog", ["Raft", "Model", "LMDB", "Platform"]),
         library(
@@ -74,27 +72,15 @@ let package = Package(
             "Replication", ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Allocation", ["Model", "ReplicaControl"]),
         unreached("PeerCalls", ["Model", "RPC", "ReplicaControl", "Sockets", "WireMessages"]),
-        unreached(
-            "VolumeCopy",
-            [
-                "ClusterClient", "Erasure", "Log", "Model", "Needles", "PeerCalls", "Platform",
-                "RPC", "ReplicaControl", "WireMessages",
-            ]),
-        unreached(
-            "ClusterClient",
-            [
-                "Access", "Bytes", "HTTPClient", "HTTPServer", "Log", "Model", "PeerCalls",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
-            ]),
         unreached("Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         unreached("Pages", ["Digests", "Log", "Model"]),
         library(
             "Volume",
             [
-                "Access", "Bytes", "CGzip", "ClusterClient", "Digests", "Erasure", "HTTPClient",
-                "HTTPServer", "Images", "Log", "MasterClient", "Metrics", "Model", "Needles",
+                "Access", "Bytes", "CGzip", "Digests", "Erasure", "HTTPClient",
+                "HTTPServer", "Images", "Log", "Metrics", "Model", "Needles",
                 "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
-                "Sockets", "VolumeCopy", "WireMessages",
+                "Sockets", "WireMessages",
             ]),
         .executableTarget(
             name: "Fuzz",
