@@ -163,7 +163,7 @@ extension World {
         guard let history = oracle.volumes[id] else { return }
         let (began, first) = (now, oracle.operations.count)
         let isLive =
-            history.isPromised(key)
+            history.isPromised(key) && !isOnItsOwn(server, id)
             && !history.keys[key].current.contains { $0.isDelete || $0.fileNumber == file.number }
         change(key, of: id, on: server, isDelete: false, restoring: file) { [self] isDone in
             guard isDone else { return }
