@@ -259,6 +259,12 @@ extension World {
                 // Shards may have come back meanwhile.
                 before.contents[key] != .damaged || before.places[key] == nil
             else { continue }
+            // A change whose sync failed lies beyond the published end, where any restart finds it.
+            if end > before.end, let after = server.readings[id],
+                after.offsets[key].map({ $0 >= before.end }) ?? after.tombstones.contains(key)
+            {
+                continue
+            }
             // A tombstone's entry has the place of its file, so it may lie anywhere after that.
             if end < before.end, before.tombstones.contains(key) || before.offsets[key] ?? 0 >= end
             {
