@@ -151,8 +151,9 @@ struct ScrubPass {
                 return entry.offset > record.offset
             }
             // This looks like an older version of the file. But without a metadata checksum, it
-            // could be another file whose key is corrupt, so compare the cookies.
-            return try generation.data.cookie(header.id, entry) == header.cookie
+            // could be another file whose key is corrupt, so compare the cookies. The newer record
+            // may lie in a bad sector, which must not end the pass.
+            return (try? generation.data.cookie(header.id, entry)) == header.cookie
         }
         guard entry.size == header.size else { return false }
         guard !entry.isDeleted else { return true }

@@ -143,6 +143,21 @@ import Testing
         }
     }
 
+    /// The older version has no valid metadata CRC, like a record that SeaweedFS wrote.
+    @Test func verificationFindsAnOverwriteInABadSector() {
+        World.play(racks: [1], seeds: 1...1) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [0])
+            let (generation, next) = try #require(
+                try world.machines[0].server?.volumes[id]?.locate(4))
+            for key in 1...3 { try world.put(key, in: id, on: 0) }
+            (generation.data.file as? SimulatedFile)?.inode.rot(at: Int(next.offset) - 1)
+            try Self.spoilSector(of: id, in: world)
+            let found = try world.machines[0].server?.volumes[id]?.verifyRecords()
+            try world.expect(found?.keys.sorted() == [2, 3], "both damaged files")
+        }
+    }
+
     @Test func aMergeReplacesFilesInABadSector() {
         World.play(racks: [2], seeds: 1...1) { world in
             world.oracle.padding = 10_000
