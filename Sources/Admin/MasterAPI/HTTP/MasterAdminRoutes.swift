@@ -12,7 +12,6 @@ import Sockets
 import Synchronization
 
 /// Serves the HTTP routes for health checks, status and the administration of volumes.
-/// The master's administrative HTTP routes.
 package final class MasterAdminRoutes: MasterAdminHandler {
     private let core: MasterCore
     private let pages: PageRoutes

@@ -5,7 +5,6 @@ import Master
 import Pages
 
 /// Serves the HTML pages and the health report, and hides the cookies of file ids in them.
-/// Serves the status pages, and their content as JSON.
 struct PageRoutes {
     let core: MasterCore
     /// The source of the versions in reports and pages.
