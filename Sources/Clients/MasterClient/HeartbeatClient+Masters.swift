@@ -218,7 +218,7 @@ extension HeartbeatClient {
                 let known = memory
                 let isNewer =
                     found.topologyID == known.topologyID
-                    && found.recoveryNumber > known.recoveryNumber
+                    && found.recoveryNumber > known.epoch
                 if isNewer || denied?.address != leader { return named.address }
             }
         }
@@ -274,11 +274,11 @@ extension HeartbeatClient {
                     + "\(known.topologyID): check -mserver; weed raft adopt is for servers whose "
                     + "masters are all lost")
         }
-        guard recoveryNumber < known.recoveryNumber else { return nil }
+        guard recoveryNumber < known.epoch else { return nil }
         return PeerError(
             .refused,
             "master \(master) is in stale epoch \(recoveryNumber); its cluster was recovered without it and "
-                + "is in epoch \(known.recoveryNumber): stop it, run weed raft reset there, and let it rejoin"
+                + "is in epoch \(known.epoch): stop it, run weed raft reset there, and let it rejoin"
         )
     }
 }

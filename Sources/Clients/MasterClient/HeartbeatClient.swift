@@ -250,7 +250,7 @@ public final class HeartbeatClient: Sendable {
                 memory.topologyID = topologyID
             }
             if memory.topologyID == topologyID {
-                memory.recoveryNumber = max(memory.recoveryNumber, recoveryNumber)
+                memory.epoch = max(memory.epoch, recoveryNumber)
             }
             guard memory != state.memory || isLeading && !state.isMemorySaved else { return nil }
             (state.memory, state.isMemorySaved) = (memory, true)

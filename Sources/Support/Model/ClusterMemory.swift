@@ -4,15 +4,15 @@ public struct ClusterMemory: Sendable, Hashable {
     public var masters: [String]
     /// The cluster id, or an empty string until the server has joined a cluster that has one.
     public var topologyID: String
-    /// The highest recovery number seen; messages and stored files call it the epoch.
+    /// The highest recovery number seen, under its released name.
     ///
     /// Recovering the masters raises the recovery number, so a master with a lower one is stale.
-    public var recoveryNumber: UInt64
+    public var epoch: UInt64
 
     /// Creates a value, which by default describes a server that has not joined a cluster.
-    public init(masters: [String] = [], topologyID: String = "", recoveryNumber: UInt64 = 0) {
+    public init(masters: [String] = [], topologyID: String = "", epoch: UInt64 = 0) {
         self.masters = masters
         self.topologyID = topologyID
-        self.recoveryNumber = recoveryNumber
+        self.epoch = epoch
     }
 }

@@ -254,7 +254,7 @@ import WireMessages
 
     @Test("Masters that a recovery left behind are not told anything")
     func olderEpoch() async throws {
-        let memory = ClusterMemory(topologyID: "mine", recoveryNumber: 1)
+        let memory = ClusterMemory(topologyID: "mine", epoch: 1)
         let behind = try await HeartbeatPair(topologyID: "mine", memory: memory)
         behind.client.update(report([]))
         await until { behind.client.problem.contains("is in stale epoch 0") }
@@ -271,7 +271,7 @@ import WireMessages
         ahead.client.update(report([]))
         #expect(await ahead.client.joined(within: .seconds(20)) != nil)
         await until { !ahead.remembered.all.isEmpty }
-        #expect(ahead.remembered.all.last?.recoveryNumber == 2)
+        #expect(ahead.remembered.all.last?.epoch == 2)
         await ahead.end()
     }
 

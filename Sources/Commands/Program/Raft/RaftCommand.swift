@@ -293,7 +293,7 @@ extension RaftCommand {
                 // ones. The random part keeps two independent runs of this command from choosing
                 // the same value.
                 let identity = ClusterIdentity(
-                    cluster: cluster, recoveryNumber: memory.recoveryNumber
+                    cluster: cluster, recoveryNumber: memory.epoch
                 )
                 .next(mark: .random(in: 0 ... .max))
             else {

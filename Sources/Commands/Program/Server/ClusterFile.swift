@@ -59,7 +59,7 @@ struct ClusterFile: Sendable {
                 )
             }
             memory.topologyID = found.topologyID
-            memory.recoveryNumber = max(memory.recoveryNumber, found.recoveryNumber)
+            memory.epoch = max(memory.epoch, found.epoch)
             origin = directory
         }
         if let damage = damages.first, memory.topologyID.isEmpty { throw damage }
@@ -90,7 +90,7 @@ struct ClusterFile: Sendable {
         }
         return ClusterMemory(
             masters: content.masters, topologyID: content.topologyID,
-            recoveryNumber: content.epoch ?? 0)
+            epoch: content.epoch ?? 0)
     }
 
     /// Returns the error message for a configured master that belongs to a different cluster.
@@ -136,7 +136,7 @@ struct ClusterFile: Sendable {
     /// Writes the file to every directory, logging and skipping those that fail.
     func save(_ memory: ClusterMemory) {
         let content = Content(
-            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.recoveryNumber)
+            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.epoch)
         guard let data = try? JSONEncoder().encode(content) else { return }
         for directory in directories {
             do throws(DiskError) {
