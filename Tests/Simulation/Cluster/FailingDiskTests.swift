@@ -85,7 +85,9 @@ import Testing
             let id = try world.makeVolume(2, on: [0, 1, 2])
             try world.perform(.encode(ShardRatio(data: 4, parity: 1), force: true), for: id)
             try world.waitForOrder(id)
-            for number in 2...4 { world.machines[number].stop() }
+            world.machines[2].stop()
+            try world.put(0, in: id, on: 0)
+            for number in 3...4 { world.machines[number].stop() }
             try world.run(for: second)
             try world.perform(.decode(force: true), for: id)
             try world.expect(world.contents(id, on: 0)?.contains(.damaged) == true, "lost files")
