@@ -50,6 +50,13 @@ class Disk:
         """Makes every call fail, as after an error in the file system's journal."""
         run(["xfs_io", "-x", "-c", "shutdown -f", str(self.path)])
 
+    def is_shut_down(self):
+        try:
+            os.stat(self.path)
+        except OSError:
+            return True
+        return False
+
     def set_reachable(self, is_reachable):
         """Takes the device away below the file system, whose cached pages stay readable, or brings it back."""
         device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
@@ -197,15 +204,21 @@ def main():
     weed, seed, base = find_weed(options.weed), seeded(options.seed, "failed disks"), Path(Scratch(options, "failed-disks").path)
     faults = []
     for kind in options.file_systems.split(","):
-        for name in options.only.split(","):
+        pending = [(name, 1) for name in options.only.split(",")]
+        for name, attempt in pending:
             say(f"{kind}, {name}")
-            cluster = Cluster(weed, base / f"{kind}-{name}", timeout=180)
+            cluster = Cluster(weed, base / f"{kind}-{name}-{attempt}", timeout=180)
             disk = Disk(cluster.base / "disk", kind)
             try:
                 disk.mount_empty()
                 trials[name](Site(cluster, disk, seed))
             except Fault as fault:
-                faults.append(f"{kind}, {name}: {fault}")
+                # XFS shuts down if any write meets the fault, and then refuses even cached reads until it is mounted again.
+                if name == "idle" and disk.is_shut_down() and attempt < 3:
+                    say("  the disk was not idle, and its file system has shut down")
+                    pending.append((name, attempt + 1))
+                else:
+                    faults.append(f"{kind}, {name}: {fault}")
             finally:
                 cluster.close()
                 disk.unmount()
