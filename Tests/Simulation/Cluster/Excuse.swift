@@ -26,6 +26,8 @@ enum Excuse: String, CaseIterable {
     case foreignFile = "Foreign file"
     /// Damage to the last records looked like a torn write.
     case damagedTail = "Damaged tail"
+    /// An index rebuild found the record of a change that had failed on that disk.
+    case failedChange = "Failed change"
     /// No journal that a conversion could read had the delete.
     case lostJournal = "Lost journal"
     /// SeaweedFS's shards had too little parity left to restore the file.
@@ -46,7 +48,7 @@ enum Excuse: String, CaseIterable {
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
         case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
-        case .damagedTail, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
+        case .damagedTail, .failedChange, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.
         case .staleTail: 0

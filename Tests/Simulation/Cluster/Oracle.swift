@@ -85,6 +85,8 @@ final class Operation: @unchecked Sendable {
     var disks: Set<Ledger.DiskNumber> = []
     /// The disks on which it has written a record, which a repeated change does not.
     var recordedOn: Set<Ledger.DiskNumber> = []
+    /// The disks on which it has failed, but may have left a record.
+    var failedOn: Set<Ledger.DiskNumber> = []
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?

@@ -121,9 +121,13 @@ extension Server {
             if volume.lastAppend != lastAppend { operation.recordedOn.insert(machine.diskNumber) }
             switch result.value {
             case .failure(let error) where error.isRefusal: break
-            default: operation.hasEffect = true
+            case .failure:
+                operation.hasEffect = true
+                operation.failedOn.insert(machine.diskNumber)
+            case .success:
+                operation.hasEffect = true
+                operation.disks.insert(machine.diskNumber)
             }
-            if case .success = result.value { operation.disks.insert(machine.diskNumber) }
             world.tell("\(name): \(operation.text): \(result.value)")
             world.touch(id)
             finish(result.value)

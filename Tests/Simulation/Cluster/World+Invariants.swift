@@ -260,9 +260,14 @@ extension World {
                 before.contents[key] != .damaged || before.places[key] == nil
             else { continue }
             // A change whose sync failed lies beyond the published end, where any restart finds it.
-            if end > before.end, let after = server.readings[id],
+            let hasFailedHere = oracle.operations.contains {
+                $0.volume == id && $0.key == key && $0.failedOn.contains(server.machine.diskNumber)
+                    && content == ($0.isDelete ? .absent : .file($0.fileNumber))
+            }
+            if hasFailedHere, end > before.end, let after = server.readings[id],
                 after.offsets[key].map({ $0 >= before.end }) ?? after.tombstones.contains(key)
             {
+                apply(.failedChange, toKey: key, of: id)
                 continue
             }
             // A tombstone's entry has the place of its file, so it may lie anywhere after that.
