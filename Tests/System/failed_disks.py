@@ -5,7 +5,9 @@ The disks are loop devices in a mount namespace of this script's own, which need
 """
 
 import contextlib
+import ctypes
 import fcntl
+import mmap
 import os
 import random
 import struct
@@ -64,6 +66,20 @@ class Disk:
             status = bytearray(fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(232)))
             struct.pack_into("Q", status, SIZE_LIMIT_OFFSET, 0 if is_reachable else 4096)
             fcntl.ioctl(file, LOOP_SET_STATUS64, bytes(status))
+
+    @contextlib.contextmanager
+    def pinned(self, pattern):
+        """Keeps files in the page cache, from which a kernel may reclaim idle pages even with free memory."""
+        libc = ctypes.CDLL(None, use_errno=True)
+        libc.mmap.restype = ctypes.c_void_p
+        with contextlib.ExitStack() as mappings:
+            for path in (path for path in self.directory.glob(pattern) if path.stat().st_size):
+                length = ctypes.c_size_t(path.stat().st_size)
+                with open(path, "rb") as file:
+                    start = ctypes.c_void_p(libc.mmap(None, length, mmap.PROT_READ, mmap.MAP_SHARED, file.fileno(), ctypes.c_long(0)))
+                mappings.callback(libc.munmap, start, length)
+                check(libc.mlock(start, length) == 0, f"mlock {path}: {os.strerror(ctypes.get_errno())}")
+            yield
 
     def evict(self, pattern):
         for path in self.directory.glob(pattern):
@@ -181,10 +197,11 @@ def unplugged(site):
 def idle(site):
     """No request meets the fault, and the page cache still has the files of the only replica."""
     site.read(site.single, site.server)
-    site.disk.set_reachable(False)
-    site.await_report()
-    for server in site.cluster.servers:
-        site.read(site.single, server)
+    with site.disk.pinned("single_*"):
+        site.disk.set_reachable(False)
+        site.await_report()
+        for server in site.cluster.servers:
+            site.read(site.single, server)
     site.disk.set_reachable(True)
     site.await_health()
     site.read(site.single | site.protected, site.server)
