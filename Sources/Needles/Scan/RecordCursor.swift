@@ -145,19 +145,17 @@ struct RecordCursor: Sendable {
         scanner.window.bytes(at: record.offset, count: Int(record.length))
     }
 
-    /// Describes the last step's intact file, if it is in memory and above suspicion.
+    /// Describes the last step's intact file, if its fields are in memory and above suspicion.
     func file(_ record: ScannedRecord) -> (summary: RecordSummary, fields: FieldLayout)? {
-        let size = Int(record.header.size)
-        guard data.version >= 2, size > Record.emptyFileSize, record.fault == nil,
-            let index = scanner.window.index(of: record.offset, count: Int(record.length))
+        let (size, length) = (Int(record.header.size), record.dataLength)
+        let start = record.offset + UInt64(RecordHeader.length) + 4 + length
+        guard data.version >= 2, size > Record.emptyFileSize, length > 0, record.fault == nil,
+            let index = scanner.window.index(of: start, count: Int(record.end - start))
         else { return nil }
         let bytes = scanner.window.buffer.readableBytesSpan
-        let start = index + RecordHeader.length
-        let length = Int(bytes.bigEndianNumber(in: start..<start + 4))
-        guard length <= size - 4 else { return nil }
-        let rest = bytes.extracting(start + 4 + length..<start + size)
+        let rest = bytes.extracting(index..<index + size - 4 - Int(length))
         guard let fields = FieldLayout(rest) else { return nil }
-        return (data.summary(of: record, dataLength: UInt64(length), fields, in: rest), fields)
+        return (data.summary(of: record, dataLength: length, fields, in: rest), fields)
     }
 
     /// Returns the next step in the base of a thin replica, which more records always follow.

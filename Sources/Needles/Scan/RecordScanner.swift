@@ -27,6 +27,8 @@ struct ScannedRecord {
     /// What a broken metadata CRC calls into question; ``RecordCursor`` sets it.
     var doubt: Doubt?
     var lifetime: Lifetime?
+    /// The length of the data; 0 unless the scanner has verified it.
+    var dataLength: UInt64 = 0
 
     /// The meaning of a broken metadata CRC among records whose padding is known.
     enum Doubt {
@@ -266,6 +268,8 @@ struct RecordScanner {
         guard let (start, dataLength) = try dataRange(offset, header) else {
             return .damage(reason: "a data size that does not fit size \(header.size)")
         }
+        // Otherwise the window would move to the footer, and then back to the data.
+        if length <= UInt64(PositionedBuffer.window) { _ = try load(offset, Int(length)) }
         guard let footer = try footer(offset, header, dataLength) else {
             return .damage(reason: "no footer")
         }
@@ -291,7 +295,7 @@ struct RecordScanner {
                 isDelete: header.size == 0 && (footer.metaCRC != .own || footer.isDelete),
                 isTorn: footer.isTorn(header, at: offset, endsWithinFile: offset + length <= end),
                 metaCRC: footer.metaCRC, fault: footer.fault, hasZeroPadding: footer.hasZeroPadding,
-                lifetime: footer.lifetime))
+                lifetime: footer.lifetime, dataLength: dataLength))
     }
 
     /// Returns whether a record must be skipped as a torn write, and remembers its offset if so.

@@ -39,4 +39,31 @@ import Testing
         }
         #expect(found == ["1", "sealed 2", "sealed 3", "4", "unknown before 6", "6", "zeros"])
     }
+
+    @Test(arguments: [(200_000, 16, 4), (1_100_000, 8, 25)])
+    func oneScanReadsEachWindowOnceAndFindsEveryFingerprint(size: Int, files: Int, reads: Int)
+        throws
+    {
+        let bench = Bench()
+        let volume = try bench.create()
+        // The sizes differ, so that every length of the padding occurs.
+        for key in 1...files {
+            try volume.put(NeedleKey(key), Array(repeating: UInt8(key), count: size + key))
+        }
+        try volume.prepareFingerprints()
+        let expected = try (1...files).map {
+            try #require(try volume.summarizedEntry(NeedleKey($0))?.summary).fingerprint
+        }
+        volume.close()
+        let disk = FaultyDisk()
+        let file = try disk.open(bench.paths.data, .read)
+        var cursor = RecordCursor(try DataFile(volume: 1, opening: file), to: try file.length())
+        let before = disk.count(.read, bench.dataFile)
+        var found: [UInt64] = []
+        while case .record(let record) = try cursor.next() {
+            if let summary = cursor.file(record)?.summary { found.append(summary.fingerprint) }
+        }
+        #expect(found == expected)
+        #expect(disk.count(.read, bench.dataFile) - before == reads)
+    }
 }
