@@ -1,3 +1,4 @@
+internal import Bytes
 package import Platform
 
 /// Finds out whether a disk can be read, from a few sectors of its files and past the page cache.
@@ -56,10 +57,12 @@ package struct ReadProbe: Sendable {
     ) -> Bool {
         let view = UncachedFile(file, end: .max, pacer: Pacer(nil)) { false }
         let (count, first) = (min(sectors, Self.places), (round &* 0x9e37_79b1) % sectors)
+        var bytes = ByteBuffer()
         for place in 0..<count {
             let number = (first + place * sectors / count) % sectors
             do throws(DiskError) {
-                _ = try view.readFromDisk(at: number * Self.sector, count: Int(Self.sector))
+                try view.readFromDisk(
+                    at: number * Self.sector, count: Int(Self.sector), into: &bytes)
                 return true
             } catch {
                 if error.isDeviceError { errors.append(error) }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Glibc
 package import Platform
 internal import Synchronization
@@ -20,8 +21,7 @@ package final class UncachedFile: DiskFile {
 
     private struct State {
         var pacer: Pacer
-        var blocks: [(start: UInt64, bytes: [UInt8])] = []
-        var scratch: [UInt8] = []
+        var blocks: [(start: UInt64, bytes: ByteBuffer)] = []
     }
 
     private let source: any DiskFile
@@ -62,8 +62,8 @@ package final class UncachedFile: DiskFile {
             let position = offset + UInt64(done)
             let skipped = Int(position % UncachedFile.blockBytes)
             let bytes = try block(at: position - UInt64(skipped))
-            let count = min(total - done, bytes.count - skipped)
-            unsafe bytes.withUnsafeBytes { block in
+            let count = min(total - done, bytes.readableBytes - skipped)
+            unsafe bytes.withUnsafeReadableBytes { block in
                 unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[done...]).copyMemory(
                     from: UnsafeRawBufferPointer(rebasing: block[skipped..<skipped + count]))
             }
@@ -72,57 +72,61 @@ package final class UncachedFile: DiskFile {
         return total
     }
 
-    private func block(at start: UInt64) throws(DiskError) -> [UInt8] {
+    private func block(at start: UInt64) throws(DiskError) -> ByteBuffer {
         let known = state.withLock { state in state.blocks.last { $0.start == start }?.bytes }
         if let known { return known }
         guard !isOver() else { throw DiskError(call: "scrub", path: path, code: ECANCELED) }
         let count = Int(min(UncachedFile.blockBytes, end - start))
-        var bytes = try fetch(at: start, count: count) ?? []
-        while bytes.count < count {
-            let length = min(UncachedFile.alignment, count - bytes.count)
-            bytes +=
-                try fetch(at: start + UInt64(bytes.count), count: length)
-                ?? Array(repeating: UncachedFile.filler, count: length)
+        var bytes = state.withLock {
+            $0.blocks.count < UncachedFile.keptBlocks ? ByteBuffer() : $0.blocks.removeFirst().bytes
+        }
+        if try !fetch(at: start, count: count, into: &bytes) {
+            var sector = ByteBuffer()
+            for done in stride(from: 0, to: count, by: UncachedFile.alignment) {
+                let length = min(UncachedFile.alignment, count - done)
+                if try fetch(at: start + UInt64(done), count: length, into: &sector) {
+                    bytes.writeImmutableBuffer(sector)
+                } else {
+                    bytes.writeRepeatingByte(UncachedFile.filler, count: length)
+                }
+            }
         }
         state.withLock { [bytes] state in
-            if state.blocks.count == UncachedFile.keptBlocks { state.blocks.removeFirst() }
             state.blocks.append((start, bytes))
             state.pacer.pay(count, unless: isOver)
         }
         return bytes
     }
 
-    /// Reads exactly `count` bytes, or returns `nil` on a media error.
-    private func fetch(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8]? {
+    /// Reads exactly `count` bytes, or returns `false` and leaves `bytes` empty on a media error.
+    private func fetch(at offset: UInt64, count: Int, into bytes: inout ByteBuffer)
+        throws(DiskError) -> Bool
+    {
         do {
-            return try readFromDisk(at: offset, count: count)
+            try readFromDisk(at: offset, count: count, into: &bytes)
+            return true
         } catch {
             guard error.isMediaError else { throw error }
             (source as? MonitoredFile)?.monitor.health.suspect()
-            return nil
+            return false
         }
     }
 
-    /// Reads exactly `count` bytes at an aligned offset, and hides no error.
-    func readFromDisk(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8] {
+    /// Replaces `bytes` with exactly `count` bytes from an aligned offset, and hides no error.
+    func readFromDisk(at offset: UInt64, count: Int, into bytes: inout ByteBuffer) throws(DiskError)
+    {
         let unit = UncachedFile.alignment
         let rounded = (count + unit - 1) / unit * unit
-        var memory: [UInt8] = state.withLock { state in
-            defer { state.scratch = [] }
-            return state.scratch
+        bytes.clear(minimumCapacity: rounded + unit)
+        let (first, read) = try unsafe bytes.withUnsafeMutableWritableBytes {
+            all throws(DiskError) -> (Int, Int) in
+            let first = -Int(bitPattern: all.baseAddress) & (unit - 1)
+            let part = unsafe UnsafeMutableRawBufferPointer(rebasing: all[first..<first + rounded])
+            return (first, try unsafe readDirectly(into: part, at: offset))
         }
-        if memory.count < rounded + unit { memory = Array(repeating: 0, count: rounded + unit) }
-        defer { state.withLock { [memory] in $0.scratch = memory } }
-        var bytes: [UInt8] = []
-        try unsafe memory.withUnsafeMutableBufferPointer { all throws(DiskError) in
-            let raw = UnsafeMutableRawBufferPointer(all)
-            let first = -Int(bitPattern: raw.baseAddress) & (unit - 1)
-            let part = unsafe UnsafeMutableRawBufferPointer(
-                rebasing: raw[first..<first + rounded])
-            let read = try unsafe readDirectly(into: part, at: offset)
-            bytes = unsafe Array(UnsafeRawBufferPointer(rebasing: part[..<min(read, count)]))
-        }
-        return bytes.count == count ? bytes : bytes + repeatElement(0, count: count - bytes.count)
+        bytes.moveWriterIndex(to: first + min(read, count))
+        bytes.moveReaderIndex(to: first)
+        if read < count { bytes.writeRepeatingByte(0, count: count - read) }
     }
 
     private func readDirectly(

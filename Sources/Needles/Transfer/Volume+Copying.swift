@@ -101,17 +101,20 @@ public struct DataSnapshot: Sendable {
     ///
     /// Blocks.
     public func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
-        let bytes: ByteBuffer
-        do {
-            bytes = try readBuffer(file, at: offset, count: count)
-        } catch {
-            return try salvage(at: offset, count: count, after: error)
+        var failure: DiskError?
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, length in
+            let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
+            do throws(DiskError) {
+                length = try unsafe file.read(into: room, at: offset)
+            } catch {
+                failure = error
+            }
         }
-        guard bytes.readableBytes == count else {
-            throw .io(
-                "\(file.path): expected \(count) bytes at \(offset), found \(bytes.readableBytes)")
+        if let failure { return try salvage(at: offset, count: count, after: NeedleError(failure)) }
+        guard bytes.count == count else {
+            throw .io("\(file.path): expected \(count) bytes at \(offset), found \(bytes.count)")
         }
-        return Array(bytes.readableBytesView)
+        return bytes
     }
 }
 
