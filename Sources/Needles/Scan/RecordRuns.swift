@@ -11,14 +11,14 @@ enum RecordRuns {
 
     /// Calls `body` for each entry in order, with its record unless `body` has to read that itself.
     ///
-    /// Records in the base of a thin replica are read only if the caller has loaded that part.
+    /// Records in the base of a thin replica are left to `body`.
     static func forEach(
-        _ entries: ArraySlice<KeyedEntry>, in data: DataFile, isBaseLoaded: Bool = false,
+        _ entries: ArraySlice<KeyedEntry>, in data: DataFile,
         _ body: (KeyedEntry, ByteBuffer?) throws(NeedleError) -> Void
     ) throws(NeedleError) {
         var rest = entries
         while !rest.isEmpty {
-            let (count, range) = firstRun(of: rest, in: data, isBaseLoaded: isBaseLoaded)
+            let (count, range) = firstRun(of: rest, in: data)
             // A failure may concern only a neighbour, so each record's own read decides.
             let run =
                 count > 1
@@ -34,9 +34,7 @@ enum RecordRuns {
     }
 
     /// Returns the number of entries in the first run, which is at least one, and the run's bytes.
-    private static func firstRun(
-        of entries: ArraySlice<KeyedEntry>, in data: DataFile, isBaseLoaded: Bool
-    )
+    private static func firstRun(of entries: ArraySlice<KeyedEntry>, in data: DataFile)
         -> (count: Int, range: Range<UInt64>)
     {
         var (count, used) = (0, UInt64(0))
@@ -45,7 +43,7 @@ enum RecordRuns {
             let length = data.length(size: entry.size)
             let (first, last) = (min(start, entry.offset), max(end, entry.offset + length))
             guard entry.size <= UInt32(Volume.largeBodyBytes), !entry.isDeleted,
-                isBaseLoaded || !data.isInBase(entry),
+                !data.isInBase(entry),
                 last - first <= min(longestRun, 2 * (used + length) + slack)
             else { break }
             (count, used, start, end) = (count + 1, used + length, first, last)

@@ -22,7 +22,7 @@ final class BaseReader: Sendable {
     private let wasOutage = Atomic(false)
     private let readsAhead: Bool
     private let origin: (any BaseSource)?
-    private let loaded = Mutex<[(start: UInt64, bytes: [UInt8])]>([])
+    private let loaded = Mutex<[(start: UInt64, bytes: ByteBuffer)]>([])
 
     /// Creates a reader; `source` is `nil` outside a server.
     init(
@@ -71,12 +71,15 @@ final class BaseReader: Sendable {
             let rest = unsafe UnsafeMutableRawBufferPointer(
                 rebasing: buffer[done..<min(buffer.count, done + Self.piece)])
             let known = loaded.withLock { ranges in
-                ranges.last { $0.start <= position && position - $0.start < $0.bytes.count }
+                ranges.last { $0.start <= position && position - $0.start < $0.bytes.readableBytes }
             }
             if let (start, bytes) = known {
-                let part = bytes[Int(position - start)...].prefix(rest.count)
-                unsafe part.withUnsafeBytes { unsafe rest.copyMemory(from: $0) }
-                done += part.count
+                let skipped = Int(position - start)
+                let count = min(rest.count, bytes.readableBytes - skipped)
+                unsafe bytes.withUnsafeReadableBytes {
+                    unsafe rest.copyMemory(from: .init(rebasing: $0[skipped..<skipped + count]))
+                }
+                done += count
             } else if readsAhead {
                 try load(position..<encoding.baseSize)
             } else {
@@ -86,15 +89,20 @@ final class BaseReader: Sendable {
         }
     }
 
-    /// Keeps the first ``piece`` bytes of a range in memory for the next reads.
-    func load(_ range: Range<UInt64>) throws(DiskError) {
-        var bytes = [UInt8](repeating: 0, count: min(range.count, Self.piece))
-        try unsafe bytes.withUnsafeMutableBufferPointer { (buffer) throws(DiskError) in
-            try unsafe fetch(into: UnsafeMutableRawBufferPointer(buffer), at: range.lowerBound)
+    /// Returns the first ``piece`` bytes of a range, and keeps them in memory for the next reads.
+    @discardableResult
+    func load(_ range: Range<UInt64>) throws(DiskError) -> ByteBuffer {
+        let count = min(range.count, Self.piece)
+        var bytes = ByteBuffer(capacity: count)
+        try unsafe bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: count) {
+            buffer throws(DiskError) in
+            try unsafe fetch(into: .init(rebasing: buffer[..<count]), at: range.lowerBound)
+            return count
         }
         loaded.withLock { [bytes] in
             $0 = $0.suffix(Self.keptRanges - 1) + [(range.lowerBound, bytes)]
         }
+        return bytes
     }
 
     private func fetch(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64)

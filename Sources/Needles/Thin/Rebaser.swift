@@ -229,11 +229,12 @@ final class Rebaser {
             let run = rest.prefix(max(1, rest.prefix { $0.entry.offset < end }.count))
             rest = rest.dropFirst(run.count)
             // A failure may concern only a neighbour; each record's own read decides.
-            let isLoaded = (try? view.thin?.base.load(start..<end)) != nil
-            try RecordRuns.forEach(run, in: view, isBaseLoaded: isLoaded) {
-                file, bytes throws(NeedleError) in
-                try willCopy(file.entry)
-                try copyFromBase(file.key, file.entry, bytes, progress, now: now)
+            let loaded = try? view.thin?.base.load(start..<end)
+            for (key, entry) in run {
+                try willCopy(entry)
+                let bytes = loaded?.getSlice(
+                    at: Int(entry.offset - start), length: Int(view.length(size: entry.size)))
+                try copyFromBase(key, entry, bytes, progress, now: now)
             }
         }
         files = []
