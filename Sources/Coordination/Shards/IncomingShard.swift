@@ -1,19 +1,16 @@
 internal import Replication
 internal import Erasure
 internal import Model
+internal import Needles
 internal import Platform
 internal import ReplicaControl
 internal import Synchronization
 
 /// Writes a shard under a temporary name, and installs it once it is whole, checked and synced.
 final class IncomingShard: ShardSink {
-    /// The number of pages after which writeback starts, which keeps the final sync short.
-    private static let writebackPages = 2048
-
     private struct Progress {
         let file: any DiskFile
         var pages = 0
-        var flushedPages = 0
         var checksum: UInt32 = 0
     }
 
@@ -68,11 +65,9 @@ final class IncomingShard: ShardSink {
         }
         next.pages = pages.upperBound
         next.checksum = format.extend(next.checksum, over: bytes)
-        if next.pages - next.flushedPages >= Self.writebackPages {
-            let start = format.offset(ofPage: next.flushedPages)
-            next.file.startWriteback(at: start, length: format.offset(ofPage: next.pages) - start)
-            next.flushedPages = next.pages
-        }
+        next.file.startWriteback(
+            after: format.offset(ofPage: pages.lowerBound)..<format.offset(ofPage: pages.upperBound)
+        )
         progress.withLock { [next] in $0? = next }
     }
 

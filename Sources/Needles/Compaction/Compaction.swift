@@ -52,8 +52,6 @@ final class CompactionProgress: @unchecked Sendable {
 struct CompactionCopier {
     /// The size of the write buffer.
     static let piece = 1 << 20
-    /// The number of bytes after which writeback is started, to keep the final sync short.
-    static let writeback: UInt64 = 8 << 20
     /// The append time of a record that only hides an older version; it has long expired.
     static let expiredTime = RecordScanner.earliestTime + 1
 
@@ -63,7 +61,6 @@ struct CompactionCopier {
     private(set) var end: UInt64
     private var buffer = ByteBuffer()
     private var bufferStart: UInt64
-    private var writebackStart: UInt64
     /// The number of needles that failed verification but were copied anyway.
     private(set) var damagedNeedles = 0
     /// The damaged needles with their new offsets.
@@ -100,7 +97,6 @@ struct CompactionCopier {
         builder = IndexBuilder(index: index, data: target, from: nil)
         end = target.firstLocalRecord
         bufferStart = end
-        writebackStart = end
         self.pacer = pacer
         self.isOver = isOver
         self.summaries = summaries
@@ -302,12 +298,14 @@ struct CompactionCopier {
         if length > UInt64(CompactionCopier.piece) {
             try flush()
             try disk { () throws(DiskError) in
+                if let bytes { return try target.file.write(bytes.readableBytesSpan, at: place) }
                 // If the record is truncated, its missing part stays zero.
                 let there = try source.file.length()
                 let whole = min(length, there - min(offset, there))
                 try target.file.copy(from: source, at: offset, to: place, length: whole)
             }
             bufferStart = place + length
+            target.file.startWriteback(after: place..<bufferStart)
         } else {
             let before = buffer.readableBytes
             if let bytes {
@@ -341,10 +339,7 @@ struct CompactionCopier {
         }
         bufferStart += UInt64(buffer.readableBytes)
         buffer.clear()
-        if bufferStart - writebackStart >= CompactionCopier.writeback {
-            target.file.startWriteback(at: writebackStart, length: bufferStart - writebackStart)
-            writebackStart = bufferStart
-        }
+        target.file.startWriteback(after: start..<bufferStart)
     }
 }
 

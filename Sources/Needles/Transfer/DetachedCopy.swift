@@ -58,6 +58,8 @@ package final class DetachedCopy: Sendable {
         try disk { () throws(DiskError) in
             try unsafe file.write(bytes.span.bytes, at: offset - start)
         }
+        // An increment is copied into another file, so only a whole copy has to reach the disk.
+        if start == 0 { file.startWriteback(after: offset..<offset + UInt64(bytes.count)) }
     }
 
     /// Writes a piece of the source's `.idx`.

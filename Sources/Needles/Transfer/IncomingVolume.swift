@@ -74,6 +74,7 @@ public final class IncomingVolume: Sendable {
     /// Blocks.
     public func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try write(bytes, at: offset, to: file, limit: length)
+        file.startWriteback(after: offset..<offset + UInt64(bytes.count))
     }
 
     /// Writes a piece of the source's `.idx`.
