@@ -104,7 +104,8 @@ import WireMessages
         var frames: [UInt8] = []
         for _ in 0..<3 {
             let call = ClientCall(
-                path: "/a/b", timeout: nil, isForwarded: false, request: [0, 0, 0, 0, 0], loop: loop
+                path: "/a/b", timeout: nil, isForwarded: false,
+                request: WireParts([0, 0, 0, 0, 0]), loop: loop
             )
             let inbox = Inbox { _ in }
             call.attach(inbox, nil)

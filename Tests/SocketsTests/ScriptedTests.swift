@@ -50,6 +50,28 @@ import Testing
         }
     }
 
+    @Test func buffersAndSharedSlicesKeepTheirOrderThroughShortWrites() {
+        let seed = Seed("shared slices").value
+        var random = SeededGenerator(seed: seed)
+        let (loop, socket) = (Loops.manual().next(), ScriptedSocket())
+        var echo: Echo?
+        loop.open(socket) { echo = Echo($0) }
+        let content = (0..<20_000).map { _ in UInt8.random(in: 0...255, using: &random) }
+        socket.room = (0..<400).map { _ in Int.random(in: 0...60, using: &random) }
+        var rest = content[...]
+        while !rest.isEmpty {
+            let part = rest.prefix(Int.random(in: 0...40, using: &random))
+            let isShared = Bool.random(using: &random)
+            rest = rest.dropFirst(part.count)
+            loop.perform {
+                guard !isShared else { return echo?.connection.write(shared: part) ?? () }
+                echo?.connection.write(ByteBuffer(bytes: Array(part)))
+            }
+        }
+        loop.settle()
+        #expect(socket.sent == content, "seed \(seed)")
+    }
+
     @Test func aFailureIsToldOnceAndWritesThatNeverLeftAreSaid() {
         let loop = Loops.manual().next()
         let socket = ScriptedSocket()

@@ -23,6 +23,18 @@ import WireMessages
         #expect(heartbeat.serializedBytes() == Array(expected.dropLast(3)))
     }
 
+    @Test func partsShareLargeFieldsAndJoinToTheSameEncoding() {
+        var response = VolumeServerPb_ReadShardsResponse()
+        response.pages = [0, -1, 1].map {
+            Array(repeating: UInt8($0 + 2), count: WireParts.sharedBytes + $0)
+        }
+        response.pauseMicroseconds = 7
+        let parts = response.serializedParts(behind: 5)
+        #expect(response.pages.map(parts.rest.contains) == [true, false, true])
+        #expect(parts.first + parts.rest.joined() == response.serializedBytes(behind: 5))
+        #expect(parts.count == response.serializedBytes(behind: 5).count)
+    }
+
     @Test("Fields of later releases are passed over and kept")
     func unknownFields() throws {
         var heartbeat = MasterPb_Heartbeat()

@@ -61,13 +61,16 @@ public struct RPCWriter<Element: WireMessage>: Sendable {
     package func write(contentsOf messages: [Element]) async throws {
         var joined: [UInt8] = []
         for message in messages {
-            let framed = message.framed
+            var framed = message.framed
             if !joined.isEmpty, joined.count + framed.count > Outbox.waitingBytes / 4 {
-                try await outbox.write(exchange(&joined, with: []))
+                try await outbox.write(WireParts(exchange(&joined, with: [])))
             }
-            if joined.isEmpty { joined = framed } else { joined += framed }
+            if joined.isEmpty { joined = framed.first } else { joined += framed.first }
+            guard !framed.rest.isEmpty else { continue }
+            framed.first = exchange(&joined, with: [])
+            try await outbox.write(framed)
         }
-        if !joined.isEmpty { try await outbox.write(joined) }
+        if !joined.isEmpty { try await outbox.write(WireParts(joined)) }
     }
 }
 
@@ -79,11 +82,11 @@ package struct RPCPartWriter: Sendable {
     package func begin(length: Int) async throws {
         var prefix = [UInt8](repeating: 0, count: Framing.prefixBytes)
         Framing.setLength(length, in: &prefix)
-        try await outbox.write(prefix)
+        try await outbox.write(WireParts(prefix))
     }
 
     /// Sends the next bytes, suspending while the send buffer is full.
-    package func write(_ part: [UInt8]) async throws { try await outbox.write(part) }
+    package func write(_ part: [UInt8]) async throws { try await outbox.write(WireParts(part)) }
 }
 
 /// The maximum number of fields in a message, and the error text for exceeding it.
@@ -100,10 +103,10 @@ public struct FieldLimit: Sendable {
 
 extension WireMessage {
     /// The serialized message, preceded by the gRPC length prefix.
-    var framed: [UInt8] {
-        var bytes = serializedBytes(behind: Framing.prefixBytes)
-        Framing.setLength(bytes.count - Framing.prefixBytes, in: &bytes)
-        return bytes
+    var framed: WireParts {
+        var parts = serializedParts(behind: Framing.prefixBytes)
+        Framing.setLength(parts.count - Framing.prefixBytes, in: &parts.first)
+        return parts
     }
 
     /// Decodes a received message, mapping failures to gRPC statuses.

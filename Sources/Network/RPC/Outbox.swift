@@ -1,4 +1,5 @@
 internal import Synchronization
+internal import WireMessages
 
 /// A thread-safe queue of a call's outgoing messages.
 ///
@@ -8,7 +9,7 @@ final class Outbox: Sendable {
     static let waitingBytes = 256 << 10
 
     private struct State {
-        var messages: [[UInt8]] = []
+        var messages: [WireParts] = []
         /// The bytes not sent yet, including those that the loop has fetched.
         var unsent = 0
         var isFetchScheduled = false
@@ -27,7 +28,7 @@ final class Outbox: Sendable {
     func open() { call() }
 
     /// Queues a framed message or a part of one; suspends while the queue is full.
-    func write(_ message: [UInt8]) async throws {
+    func write(_ message: WireParts) async throws {
         let (mustCall, isFull) = try state.withLock { state in
             if let end = state.end { throw end }
             state.messages.append(message)
@@ -65,7 +66,7 @@ final class Outbox: Sendable {
     // MARK: Event loop side
 
     /// Removes and returns the queued messages.
-    func fetch() -> [[UInt8]] {
+    func fetch() -> [WireParts] {
         state.withLock { state in
             state.isFetchScheduled = false
             defer { state.messages = [] }

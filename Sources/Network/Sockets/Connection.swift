@@ -227,6 +227,13 @@ public final class Connection {
         schedule()
     }
 
+    /// Queues a part of an array for sending, without copying it.
+    package func write(shared bytes: ArraySlice<UInt8>) {
+        guard !isClosed, !bytes.isEmpty else { return }
+        outgoing.append(bytes)
+        schedule()
+    }
+
     /// Queues a file range for sending.
     ///
     /// Load the range into the page cache first, or the event loop blocks on disk I/O.

@@ -29,6 +29,7 @@ public struct FileSlice {
 struct Outgoing {
     private enum Part {
         case bytes(ByteBuffer)
+        case slice(ArraySlice<UInt8>)
         case file(FileSlice)
     }
 
@@ -52,6 +53,11 @@ struct Outgoing {
     mutating func append(_ bytes: ByteBuffer) {
         if count == 0 { first = bytes } else { rest.append(.bytes(bytes)) }
         count += bytes.readableBytes
+    }
+
+    mutating func append(_ slice: ArraySlice<UInt8>) {
+        rest.append(.slice(slice))
+        count += slice.count
     }
 
     mutating func append(_ file: FileSlice) {
@@ -97,21 +103,22 @@ struct Outgoing {
             var used = 0
             var moreFollows = false
             // The pointers stay valid, because the queue retains each buffer until it is sent.
-            func add(_ bytes: ByteBuffer) {
-                unsafe bytes.withUnsafeReadableBytes {
-                    unsafe parts[used] = iovec(
-                        iov_base: UnsafeMutableRawPointer(mutating: $0.baseAddress),
-                        iov_len: $0.count)
-                }
+            func add(_ bytes: UnsafeRawBufferPointer) {
+                unsafe parts[used] = iovec(
+                    iov_base: UnsafeMutableRawPointer(mutating: bytes.baseAddress),
+                    iov_len: bytes.count)
                 used += 1
             }
-            if first.readableBytes > 0 { add(first) }
+            if first.readableBytes > 0 { unsafe first.withUnsafeReadableBytes { unsafe add($0) } }
             for index in done..<rest.count {
-                guard used < parts.count, case .bytes(let bytes) = rest[index] else {
-                    moreFollows = true
-                    break
+                switch rest[index] {
+                case .bytes(let bytes) where used < parts.count:
+                    unsafe bytes.withUnsafeReadableBytes { unsafe add($0) }
+                case .slice(let slice) where used < parts.count:
+                    unsafe slice.withUnsafeBytes { unsafe add($0) }
+                default: moreFollows = true
                 }
-                add(bytes)
+                if moreFollows { break }
             }
             return unsafe connection.send(
                 UnsafeMutableBufferPointer(rebasing: parts[..<used]), moreFollows: moreFollows)
@@ -127,12 +134,19 @@ struct Outgoing {
             // Release the buffer, so that its owner can reuse the memory.
             if first.readableBytes == 0 { first = ByteBuffer() }
         }
-        while left > 0, done < rest.count, case .bytes(var bytes) = rest[done] {
-            let count = min(left, bytes.readableBytes)
-            bytes.moveReaderIndex(forwardBy: count)
-            left -= count
-            rest[done] = .bytes(bytes.readableBytes > 0 ? bytes : ByteBuffer())
-            if bytes.readableBytes == 0 { done += 1 }
+        while left > 0 {
+            switch rest[done] {
+            case .bytes(var bytes) where bytes.readableBytes > left:
+                bytes.moveReaderIndex(forwardBy: left)
+                return rest[done] = .bytes(bytes)
+            case .slice(let slice) where slice.count > left:
+                return rest[done] = .slice(slice.dropFirst(left))
+            case .bytes(let bytes): left -= bytes.readableBytes
+            case .slice(let slice): left -= slice.count
+            case .file: preconditionFailure("the socket took more bytes than it was given")
+            }
+            rest[done] = .bytes(ByteBuffer())
+            done += 1
         }
     }
 

@@ -54,6 +54,13 @@ extension WireMessage {
         return writer.bytes
     }
 
+    /// Returns the result of ``serializedBytes(behind:)`` without copying large byte fields.
+    package func serializedParts(behind room: Int) -> WireParts {
+        var writer = WireWriter(room: room, isSharing: true)
+        writer.write(fieldsOf: self)
+        return writer.parts
+    }
+
     /// Returns whether the messages have the same encoding.
     public static func == (left: Self, right: Self) -> Bool {
         left.serializedBytes() == right.serializedBytes()

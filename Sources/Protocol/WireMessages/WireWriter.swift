@@ -1,12 +1,26 @@
 /// A protobuf encoder.
 public struct WireWriter {
+    /// The output after ``earlier``.
     private(set) var bytes: [UInt8]
+    /// The output up to the end of the last shared field.
+    private var earlier: [[UInt8]] = []
+    /// Whether large byte fields become parts of their own.
+    private var isSharing: Bool
 
-    init(room: Int = 0) {
+    init(room: Int = 0, isSharing: Bool = false) {
+        self.isSharing = isSharing
         // Most messages fit into this capacity, and so need only one allocation.
         bytes = []
         bytes.reserveCapacity(room + 128)
         bytes.append(contentsOf: repeatElement(0, count: room))
+    }
+
+    /// The whole output.
+    var parts: WireParts {
+        guard let first = earlier.first else { return WireParts(bytes) }
+        var parts = WireParts(first)
+        parts.rest = earlier.dropFirst() + [bytes]
+        return parts
     }
 
     // MARK: Values
@@ -41,7 +55,11 @@ public struct WireWriter {
 
     mutating func byteArray(_ value: [UInt8]) {
         number(UInt64(value.count))
-        bytes.append(contentsOf: value)
+        guard isSharing, value.count >= WireParts.sharedBytes else {
+            return bytes.append(contentsOf: value)
+        }
+        earlier += [bytes, value]
+        bytes = []
     }
 
     @inline(__always)
@@ -52,13 +70,15 @@ public struct WireWriter {
     /// Writes the output of `body` as a length-delimited field.
     ///
     /// One byte is reserved for the length. Content of 128 bytes or more is shifted to make room
-    /// for a longer varint.
+    /// for a longer varint, so it has to be in one part.
     @inline(__always)
     private mutating func within(_ field: Int, _ body: (inout WireWriter) -> Void) {
         tag(field, .bytes)
         bytes.append(0)
         let start = bytes.count
+        let wasSharing = exchange(&isSharing, with: false)
         body(&self)
+        isSharing = wasSharing
         let length = bytes.count - start
         if length < 0x80 {
             bytes[start - 1] = UInt8(length)

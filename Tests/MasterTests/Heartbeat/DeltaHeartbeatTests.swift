@@ -21,7 +21,8 @@ import WireMessages
 
         /// Returns whether the digests agree afterwards.
         mutating func deliver(_ message: MasterPb_Heartbeat) throws -> Bool {
-            let read = reader.read(try MasterPb_Heartbeat(call: Array(message.framed.dropFirst(5))))
+            let read = reader.read(
+                try MasterPb_Heartbeat(call: Array(message.framed.first.dropFirst(5))))
             let heartbeat = try #require(read)
             for part in heartbeat.parts(of: 4, after: topology.server(id: heartbeat.server.id)) {
                 try topology.take(part, from: link)

@@ -250,7 +250,7 @@ extension Topology {
         }
         try await populate(core, seed: seed)
         let filter = VolumeFilter(MasterPb_VolumeListRequest())
-        let expected: [UInt8] = hasBegun ? core.topology.listing(filter).framed : []
+        let expected: [UInt8] = hasBegun ? core.topology.listing(filter).framed.first : []
         // The outbox calls this closure when it receives the first bytes.
         let outbox = Outbox { cluster.elect(nil) }
         var failure: ListingError?
@@ -264,7 +264,7 @@ extension Topology {
             failure = error
         }
         #expect(failure == (hasBegun ? nil : ListingError.lostLeadership))
-        #expect(Array(outbox.fetch().joined()) == expected, "seed \(seed)")
+        #expect(outbox.fetch().flatMap(\.first) == expected, "seed \(seed)")
     }
 
     @Test func collectionTotalsSaturate() async throws {

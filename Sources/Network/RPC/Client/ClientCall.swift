@@ -1,5 +1,6 @@
 internal import CNGHTTP2
 internal import Sockets
+internal import WireMessages
 
 /// The client side of a gRPC call, including its wait for a connection; confined to one event loop.
 final class ClientCall {
@@ -9,7 +10,7 @@ final class ClientCall {
     private let timeout: Duration?
     private let isForwarded: Bool
     /// The single request message; `nil` if requests are streamed.
-    private let request: [UInt8]?
+    private let request: WireParts?
     private let loop: Loop
     private(set) var inbox: Inbox?
     private(set) var outbox: Outbox?
@@ -22,7 +23,7 @@ final class ClientCall {
     private var hasFinished = false
 
     init(
-        path: String, timeout: Duration?, isForwarded: Bool, request: [UInt8]?, loop: Loop,
+        path: String, timeout: Duration?, isForwarded: Bool, request: WireParts?, loop: Loop,
         identity: String? = nil
     ) {
         self.identity = identity

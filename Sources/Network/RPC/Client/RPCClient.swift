@@ -52,7 +52,7 @@ public struct RPCClient: Sendable {
     }
 
     private func single<Response: WireMessage>(
-        _ path: String, _ request: [UInt8], _ isForwarded: Bool
+        _ path: String, _ request: WireParts, _ isForwarded: Bool
     ) async throws -> Response {
         let call = OpenCall(self, path, request: request, isForwarded: isForwarded)
         return try await call.whileOpen {
@@ -111,7 +111,7 @@ private struct OpenCall: Sendable {
     private let call: OnLoop<ClientCall>
 
     /// Sends the call.
-    init(_ client: RPCClient, _ path: String, request: [UInt8]?, isForwarded: Bool = false) {
+    init(_ client: RPCClient, _ path: String, request: WireParts?, isForwarded: Bool = false) {
         let loop = client.channel.loop
         let call = OnLoop(
             ClientCall(

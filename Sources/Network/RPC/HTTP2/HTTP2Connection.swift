@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Sockets
+internal import WireMessages
 
 /// Connects an HTTP/2 session to a socket, and detects dead peers with keepalive pings.
 ///
@@ -103,6 +104,14 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         guard !isReceiving else { return }
         while connection.isWritable, let bytes = takeOutput() { connection.write(bytes) }
         if isOver { connection.closeWhenWritten() }
+    }
+
+    override func append(_ payload: ArraySlice<UInt8>, to output: inout ByteBuffer) {
+        guard payload.count >= WireParts.sharedBytes else {
+            return super.append(payload, to: &output)
+        }
+        connection.write(exchange(&output, with: ByteBuffer()))
+        connection.write(shared: payload)
     }
 
     private func tick() {

@@ -36,6 +36,8 @@ class HTTP2Session {
     private var latest: HTTP2Stream?
     /// The serialized frames that are waiting to be sent.
     private var output = ByteBuffer()
+    /// The number of bytes that the current call of ``takeOutput()`` has produced.
+    private var batchBytes = 0
     /// The token bucket for idle frames.
     private var idleFramesLeft = 10 * HTTP2Session.idleFramesPerSecond
     private let isServer: Bool
@@ -105,6 +107,11 @@ class HTTP2Session {
     /// Writes pending frames to the transport.
     func flush() {}
 
+    /// Appends a part of a frame to `output`, or queues both on the transport.
+    func append(_ payload: ArraySlice<UInt8>, to output: inout ByteBuffer) {
+        output.writeBytes(payload)
+    }
+
     // MARK: Input
 
     /// Processes received bytes; returns `false` if the connection must be closed.
@@ -157,8 +164,9 @@ class HTTP2Session {
 
     // MARK: Output
 
-    /// Returns the next batch of serialized frames, or `nil` if nothing can be sent now.
+    /// Serializes the next batch of frames, and returns what ``append(_:to:)`` has not queued, if any.
     func takeOutput() -> ByteBuffer? {
+        batchBytes = 0
         guard unsafe nghttp2_session_send(handle) == 0 else { return nil }
         guard output.readableBytes > 0 else { return nil }
         defer { output = ByteBuffer() }
@@ -253,25 +261,27 @@ extension HTTP2Session {
         unsafe setInputCallbacks(callbacks)
         unsafe nghttp2_session_callbacks_set_send_callback(callbacks) { _, data, count, _, own in
             let session = unsafe HTTP2Session.of(own)
-            guard session.output.readableBytes < HTTP2Session.outputBytes else {
+            guard session.batchBytes < HTTP2Session.outputBytes else {
                 return Int(NGHTTP2_ERR_WOULDBLOCK.rawValue)
             }
             // The three frames of a small response then need one allocation.
             if session.output.capacity == 0 { session.output = ByteBuffer(capacity: 512) }
             unsafe session.output.writeBytes(UnsafeRawBufferPointer(start: data, count: count))
+            session.batchBytes += count
             return count
         }
         unsafe nghttp2_session_callbacks_set_send_data_callback(callbacks) {
             _, frame, head, count, _, own in
             let session = unsafe HTTP2Session.of(own)
-            guard session.output.readableBytes < HTTP2Session.outputBytes else {
+            guard session.batchBytes < HTTP2Session.outputBytes else {
                 return NGHTTP2_ERR_WOULDBLOCK.rawValue
             }
             guard let frame = unsafe frame,
                 let stream = session.stream(unsafe frame.pointee.hd.stream_id)
             else { return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE.rawValue }
             unsafe session.output.writeBytes(UnsafeRawBufferPointer(start: head, count: 9))
-            stream.outgoing.take(count, into: &session.output)
+            stream.outgoing.take(count) { session.append($0, to: &session.output) }
+            session.batchBytes += 9 + count
             stream.sent(count)
             return 0
         }

@@ -1,5 +1,5 @@
-internal import Bytes
 internal import CNGHTTP2
+internal import WireMessages
 
 /// The HTTP/2 stream of one gRPC call: splits input into messages, and queues output.
 ///
@@ -96,9 +96,10 @@ class HTTP2Stream {
     // MARK: Output
 
     /// Queues a framed message or a part of one.
-    final func send(_ message: [UInt8]) {
+    final func send(_ message: WireParts) {
         guard session != nil, !isFinished else { return }
-        outgoing.add(message)
+        outgoing.add(message.first)
+        for part in message.rest { outgoing.add(part) }
     }
 
     /// Ends the local side after the queued messages.
@@ -120,6 +121,8 @@ struct IncomingMessage {
     /// The maximum initial allocation, so that a peer cannot use up memory just by announcing a
     /// length.
     private static let firstBytes = 64 << 10
+    /// The maximum second allocation, which holds a piece of a copied file.
+    private static let secondBytes = (1 << 20) + firstBytes
 
     /// The number of prefix bytes received.
     private var prefix = 0
@@ -159,7 +162,7 @@ struct IncomingMessage {
         let part = unsafe rest.prefix(length - bytes.count)
         // Once a fair part has arrived, one allocation saves the copies of repeated doubling.
         let received = unsafe bytes.count + part.count
-        if received > bytes.capacity, length <= 8 * IncomingMessage.firstBytes {
+        if received > bytes.capacity, length <= IncomingMessage.secondBytes {
             bytes.reserveCapacity(length)
         }
         unsafe bytes.append(contentsOf: UnsafeBufferPointer(rebasing: part))
@@ -185,13 +188,13 @@ struct OutgoingMessages {
         messages.append(bytes)
     }
 
-    /// Moves the first `wanted` bytes to the end of `buffer`; `wanted` must not exceed `count`.
-    mutating func take(_ wanted: Int, into buffer: inout ByteBuffer) {
+    /// Removes the first `wanted` bytes, and passes them to `write`; `wanted` must not exceed `count`.
+    mutating func take(_ wanted: Int, _ write: (ArraySlice<UInt8>) -> Void) {
         var left = wanted
         count -= wanted
         while left > 0 {
             let part = min(left, messages[first].count - offset)
-            buffer.writeBytes(messages[first][offset..<offset + part])
+            write(messages[first][offset..<offset + part])
             left -= part
             offset += part
             guard offset == messages[first].count else { return }

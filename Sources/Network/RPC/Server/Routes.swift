@@ -14,7 +14,7 @@ public struct RPCRoutes: Sendable {
 
     enum Handler: Sendable {
         /// One request and one response.
-        case unary(@Sendable (Bytes, ServerContext) async throws -> Bytes)
+        case unary(@Sendable (Bytes, ServerContext) async throws -> WireParts)
         /// One request and a stream of responses.
         case responses(@Sendable (Bytes, Outbox, ServerContext) async throws -> Void)
         /// Streams in both directions.
@@ -116,7 +116,7 @@ public struct RPCRoutes: Sendable {
 public struct FastPath: Sendable {
     struct Method: Sendable {
         let requestBytes: Int
-        let respond: @Sendable ([UInt8], Caller) -> [UInt8]?
+        let respond: @Sendable ([UInt8], Caller) -> WireParts?
     }
 
     /// The handlers by `:path`.

@@ -1,6 +1,7 @@
 internal import Access
 internal import CNGHTTP2
 internal import Sockets
+internal import WireMessages
 
 /// The server side of one gRPC call, confined to the connection's event loop.
 ///
@@ -292,7 +293,7 @@ final class ServerCall: HTTP2Stream {
     }
 
     /// Runs the handler in a task that prefers this loop, which avoids waking another thread.
-    private func run(_ respond: @escaping @Sendable (ServerContext) async throws -> [UInt8]?) {
+    private func run(_ respond: @escaping @Sendable (ServerContext) async throws -> WireParts?) {
         let box = OnLoop(self, on: loop)
         let (rules, context, path) = (rules, context, path)
         rules.register.began()
@@ -332,7 +333,7 @@ final class ServerCall: HTTP2Stream {
     override func sent(_ count: Int) { outbox?.sent(count) }
 
     /// Ends the call with status OK.
-    private func succeed(_ message: [UInt8]?) {
+    private func succeed(_ message: WireParts?) {
         guard !hasResponded else { return }
         if let message { send(message) }
         for message in outbox?.fetch() ?? [] { send(message) }
