@@ -50,6 +50,7 @@ package enum Weed {
         if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
         Terminal.prepare()
         ProcessSetup.prepare()
+        ProcessSetup.prepareHeap()
         Glibc.exit(run(arguments))
     }
 

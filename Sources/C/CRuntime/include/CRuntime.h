@@ -1,6 +1,8 @@
 #ifndef CRUNTIME_H
 #define CRUNTIME_H
 
+#include <stddef.h>
+
 // Swift's runtime assumes a machine without shortages. This target replaces the few calls where that
 // assumption would end or block the process. Only the executable links it, so the library's users keep theirs.
 
@@ -14,5 +16,8 @@ char *const *weed_arguments(void);
 /// `shortage` is called each time that creating a thread fails, with whether a spare thread will take over.
 /// If none will, the runtime tries again after a second.
 void weed_keep_spare_threads(int count, void (*shortage)(_Bool is_covered));
+
+/// Makes `malloc` reuse blocks of up to `bytes`, and keep up to twice as much free memory in each arena.
+void weed_reuse_blocks(size_t bytes);
 
 #endif

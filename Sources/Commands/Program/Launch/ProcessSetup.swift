@@ -12,6 +12,8 @@ enum ProcessSetup {
     private static let spareThreads: CInt = 5
     /// The free descriptors that the runtime and a command's event loops need.
     private static let minimumDescriptors = 12
+    /// The size of the largest buffer of a bulk transfer.
+    private static let bulkBufferBytes = 4 << 20
 
     /// Makes a shortage end a command with a message, instead of a signal or an endless wait.
     static func prepare() {
@@ -25,6 +27,9 @@ enum ProcessSetup {
             Shortage.exit("too few file descriptors to start" + Shortage.advice(for: EMFILE))
         }
     }
+
+    /// Keeps the buffers of transfers in the heap; the kernel would clear their pages for each piece.
+    static func prepareHeap() { weed_reuse_blocks(bulkBufferBytes) }
 
     /// Refuses a system library that cannot read the stored files, before any of them is touched.
     static func checkLibraries() throws(CommandFailure) {
