@@ -7,6 +7,11 @@ import Testing
 
 /// A loop without a thread: the test gives it its turns, its time and what its sockets say.
 @Suite struct ScriptedTests {
+    /// Settles the loop repeatedly, because it is also idle each time that the socket is full.
+    private func drain(_ socket: ScriptedSocket, on loop: Loop) {
+        for _ in 0...socket.room.count { loop.settle() }
+    }
+
     /// Bytes that come late, in any pieces, with interruptions and empty events, are echoed whole and in order
     /// through a socket that takes as little as it likes; every callback comes once.
     @Test func tornReadsAndWritesLoseNothing() {
@@ -38,7 +43,7 @@ import Testing
                 if Bool.random(using: &random) { loop.turn() }
             }
             socket.arrivals.append(.end)
-            loop.settle()
+            drain(socket, on: loop)
             // what was asked for by `fill` and never came whole stays with nobody
             let isWhole =
                 content.starts(with: socket.sent)
@@ -68,7 +73,7 @@ import Testing
                 echo?.connection.write(ByteBuffer(bytes: Array(part)))
             }
         }
-        loop.settle()
+        drain(socket, on: loop)
         #expect(socket.sent == content, "seed \(seed)")
     }
 
