@@ -43,6 +43,7 @@ class Disk:
         run([f"mkfs.{self.kind}", "-q", image])
         run(["mount", "-o", "loop,noatime", image, str(self.path)])
         os.unlink(image)
+        self.device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
         self.directory.mkdir()
 
     def unmount(self):
@@ -52,17 +53,18 @@ class Disk:
         """Makes every call fail, as after an error in the file system's journal."""
         run(["xfs_io", "-x", "-c", "shutdown -f", str(self.path)])
 
-    def is_shut_down(self):
+    def needs_remount(self):
+        """Brings the device back, and tries a write: after a failed one, XFS shuts down and ext4 becomes read-only."""
+        self.set_reachable(True)
         try:
-            os.stat(self.path)
+            os.utime(self.path)
         except OSError:
             return True
         return False
 
     def set_reachable(self, is_reachable):
         """Takes the device away below the file system, whose cached pages stay readable, or brings it back."""
-        device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
-        with open(device, "r+b") as file:
+        with open(self.device, "r+b") as file:
             status = bytearray(fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(232)))
             struct.pack_into("Q", status, SIZE_LIMIT_OFFSET, 0 if is_reachable else 4096)
             fcntl.ioctl(file, LOOP_SET_STATUS64, bytes(status))
@@ -202,7 +204,7 @@ def idle(site):
         site.await_report()
         for server in site.cluster.servers:
             site.read(site.single, server)
-    site.disk.set_reachable(True)
+    check(not site.disk.needs_remount(), "the file system has stopped")
     site.await_health()
     site.read(site.single | site.protected, site.server)
 
@@ -230,9 +232,9 @@ def main():
                 disk.mount_empty()
                 trials[name](Site(cluster, disk, seed))
             except Fault as fault:
-                # XFS shuts down if any write meets the fault, and then refuses even cached reads until it is mounted again.
-                if name == "idle" and disk.is_shut_down() and attempt < 3:
-                    say("  the disk was not idle, and its file system has shut down")
+                # One of the server's rare periodic writes makes this the trial "unplugged", from which no disk returns by itself.
+                if name == "idle" and disk.needs_remount() and attempt < 5:
+                    say("  the disk was not idle, and its file system has stopped")
                     pending.append((name, attempt + 1))
                 else:
                     faults.append(f"{kind}, {name}: {fault}")
