@@ -75,6 +75,9 @@ extension MasterShared {
         let node = PlacementConstraint(node: plan.constraint.node)
         let failing =
             plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
+        // One size for all servers keeps their rooms in proportion to their bytes.
+        let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
+        let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)
         let candidates = topology.servers.values.map { server in
             var obstacle = failing[server.key]
             if plan.sparesFullDisks, server.isNearlyFull(disk) {
@@ -92,7 +95,8 @@ extension MasterShared {
                 isNamed: topology.matches(server, node),
                 state: obstacle
                     ?? (free == 0 || server.avoidedUntil != nil ? server.whyFull(disk) : ""),
-                host: server.facts?.host ?? "")
+                host: server.facts?.host ?? "",
+                room: server.usableBytes(disk).map { $0 / Double(max(1, volumeSize)) })
         }
         return Placement(
             candidates, replication: plan.layout.replication, constraint: plan.constraint)

@@ -18,6 +18,8 @@ struct PlacementCandidate: Sendable, Hashable {
     var taken = 0
     /// The machine that the server runs on.
     var host = ""
+    /// How many more full volumes the server's disks have space for; `nil` if it does not say.
+    var room: Double?
 
     /// The server's weight in the random choice.
     ///
@@ -35,6 +37,9 @@ struct PlacementCandidate: Sendable, Hashable {
 /// distinct other racks of that data center, and x to distinct other data centers. The choice is
 /// random, weighted by free slots, and favors servers not chosen before. Within a rack, replicas
 /// go to different hosts if possible. If a valid placement exists, one is found.
+///
+/// Slots say little about space, so chance could leave the last space in too few places for a
+/// volume. A server, rack or data center that is about to be left alone with it is always chosen.
 struct Placement {
     private struct Rack {
         let name: String
@@ -90,13 +95,31 @@ struct Placement {
                 mains.append((center, rack, weight))
             }
         }
-        guard let main = Placement.pick(mains, random: &random, weight: \.weight) else {
+        guard var main = Placement.pick(mains, random: &random, weight: \.weight) else {
             throw PlacementRefusal(reasons: reasons(), servers: servers.map(\.line))
         }
+        if let required = Placement.required(
+            among: centers, partners: Int(replication.otherDataCenters),
+            { $0.racks.flatMap(\.free) })
+        {
+            let own = mains.filter { $0.center == required }
+            main = Placement.pick(own, random: &random, weight: \.weight) ?? main
+        }
         let center = centers[main.center]
+        if let required = Placement.required(
+            among: center.racks, partners: Int(replication.otherRacks), \.free)
+        {
+            main = mains.first { $0.center == main.center && $0.rack == required } ?? main
+        }
         let rack = center.racks[main.rack]
+        var firsts = firstServers(rack)
+        if let required = Placement.required(
+            among: firsts, partners: Int(replication.sameRack), { [$0] })
+        {
+            firsts = [firsts[required]]
+        }
         var chosen: [ServerKey] = []
-        if let first = Placement.pick(firstServers(rack), random: &random, weight: \.weight) {
+        if let first = Placement.pick(firsts, random: &random, weight: \.weight) {
             var inRack = [first]
             for _ in 0..<replication.sameRack {
                 let others = rack.free.filter { other in !inRack.contains { $0.key == other.key } }
@@ -125,10 +148,25 @@ struct Placement {
         return chosen
     }
 
+    /// Returns the index of the place whose space would lack partners if the volume went elsewhere.
+    ///
+    /// `partners` is the number of other places that each volume needs.
+    private static func required<Place>(
+        among places: [Place], partners: Int, _ servers: (Place) -> [PlacementCandidate]
+    ) -> Int? {
+        guard partners > 0, places.count > partners + 1 else { return nil }
+        let reported = places.map { servers($0).map(\.room) }
+        guard !reported.joined().contains(nil) else { return nil }
+        let rooms = reported.map { $0.reduce(0.0) { $0 + max(0, $1 ?? 0) } }
+        guard let largest = rooms.max(), largest > 0 else { return nil }
+        let left: Double = rooms.reduce(0, +) - largest - Double(partners + 1)
+        return left < largest * Double(partners) ? rooms.firstIndex(of: largest) : nil
+    }
+
     /// All servers, in display order.
     private var servers: [PlacementCandidate] { centers.flatMap(\.racks).flatMap(\.servers) }
 
-    /// Deducts one free slot from each chosen server.
+    /// Deducts one free slot, and the room for one volume, from each chosen server.
     mutating func take(_ keys: [ServerKey]) {
         for center in centers.indices {
             for rack in centers[center].racks.indices {
@@ -136,6 +174,7 @@ struct Placement {
                 where keys.contains(centers[center].racks[rack].servers[server].key) {
                     centers[center].racks[rack].servers[server].free -= 1
                     centers[center].racks[rack].servers[server].taken += 1
+                    centers[center].racks[rack].servers[server].room? -= 1
                 }
             }
         }

@@ -309,6 +309,15 @@ package struct ServerNode: ProtocolPeer {
         return diskRooms(diskType).filter { $0.space.isOpen && !$0.space.isNearlyFull }
     }
 
+    /// Returns the bytes that new volumes may take; `nil` if the server does not report its disks.
+    func usableBytes(_ diskType: String) -> Double? {
+        let disks = diskRooms(diskType).map(\.space)
+        guard !disks.isEmpty else { return nil }
+        let fileSystems = Dictionary(
+            disks.filter(\.isOpen).map { ($0.fileSystem, $0.usableBytes) }, uniquingKeysWith: max)
+        return fileSystems.values.reduce(0) { $0 + Double($1) }
+    }
+
     /// Returns the size at which volumes are full on the server's disks; `nil` if theirs is unknown.
     func preferredVolumeSize(_ diskType: String) -> UInt64? {
         guard let total = diskSpace[diskType]?.total, total > 0 else { return nil }

@@ -45,6 +45,30 @@ import Testing
         return nil
     }
 
+    /// The places are servers, racks or data centers; those that report no space are left to chance.
+    @Test(arguments: [1, 10, 100] as [UInt8], [true, false])
+    func replicatedVolumesUseAllSpaceOfUnequalPlaces(_ stored: UInt8, isReported: Bool) {
+        var stranded = 0
+        for seed in UInt64(1)...50 {
+            var random = SeededGenerator(seed: seed)
+            var rooms = [9, 5, 4, 4].shuffled(using: &random)
+            let servers = rooms.enumerated().map { number, room in
+                Candidate(
+                    key: ServerKey(number), url: "s\(number)",
+                    dataCenter: stored == 100 ? "d\(number)" : "d",
+                    rack: stored == 10 ? "r\(number)" : "r", free: room,
+                    room: isReported ? Double(room) : nil)
+            }
+            var placement = Placement(servers, replication: ReplicaPlacement(stored: stored))
+            while let chosen = try? placement.choose(random: &random) {
+                placement.take(chosen)
+                for key in chosen { rooms[Int(key)] -= 1 }
+            }
+            if rooms != [0, 0, 0, 0] { stranded += 1 }
+        }
+        #expect((stranded == 0) == isReported)
+    }
+
     private static func randomServers(_ random: inout SeededGenerator) -> [PlacementCandidate] {
         var servers: [PlacementCandidate] = []
         for center in 0..<Int.random(in: 1...4, using: &random) {
