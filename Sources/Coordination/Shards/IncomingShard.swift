@@ -10,6 +10,7 @@ internal import Synchronization
 final class IncomingShard: ShardSink {
     private struct Progress {
         let file: any DiskFile
+        let writer: BulkWriter
         var pages = 0
         var checksum: UInt32 = 0
     }
@@ -42,7 +43,9 @@ final class IncomingShard: ShardSink {
             let file = try copy.directory.disk.open(temporary, .create)
             try file.reserve(at: 0, length: format.fileSize)
             intake.noteReserved(copy)
-            progress.withLock { $0 = Progress(file: file) }
+            progress.withLock {
+                $0 = Progress(file: file, writer: BulkWriter(file, copy.directory.bulkPolicy))
+            }
         } catch {
             discard()
             throw StepError(error)
@@ -58,16 +61,13 @@ final class IncomingShard: ShardSink {
             format.check(bytes, as: pages, of: copy.id.number).isIntact
         else { throw refusal("the \(bytes.count) bytes at page \(next.pages) are not its pages") }
         do throws(DiskError) {
-            try unsafe next.file.write(bytes.span.bytes, at: format.offset(ofPage: next.pages))
+            try unsafe next.writer.write(bytes.span.bytes, at: format.offset(ofPage: next.pages))
         } catch {
             cancel()
             throw StepError(error)
         }
         next.pages = pages.upperBound
         next.checksum = format.extend(next.checksum, over: bytes)
-        next.file.startWriteback(
-            after: format.offset(ofPage: pages.lowerBound)..<format.offset(ofPage: pages.upperBound)
-        )
         progress.withLock { [next] in $0? = next }
     }
 
@@ -84,6 +84,7 @@ final class IncomingShard: ShardSink {
                 let header = ShardHeader(complete, number: copy.id.number),
                 header.checksum == last.checksum
             else { throw refusal("its checksum or its sizes are not those of the encoding") }
+            try last.writer.flush()
             let bytes = header.bytes
             try unsafe last.file.write(bytes.span.bytes, at: 0)
             try last.file.sync()

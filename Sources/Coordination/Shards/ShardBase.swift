@@ -16,12 +16,21 @@ struct ShardBase: BaseSource {
 
     typealias Work<R> = (inout ShardReader) throws(ShardReadError) -> R
 
+    /// The parity that the reads of a source from ``checkingParity()`` have confirmed.
+    final class Check: Sendable {
+        /// The sum, which a read takes out while it runs.
+        let sum: Mutex<ParitySum?>
+
+        init(_ format: ShardFormat) { sum = Mutex(ParitySum(format)) }
+    }
+
     let format: ShardFormat
     let origin: Origin
     /// The rate limit of ``verify(isCancelled:)``.
     var maintenance: MaintenanceBudget?
     /// A callback that gets the end of each range before it is read.
     var willRead: (@Sendable (UInt64) -> Void)?
+    var check: Check?
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
         let size = format.encoding.baseSize
@@ -30,18 +39,30 @@ struct ShardBase: BaseSource {
         }
         willRead?(offset + UInt64(buffer.count))
         try withReader { (reader) throws(ShardReadError) in
+            reader.parity = check?.sum.withLock { $0.take() }
+            defer { if let sum = reader.parity.take() { check?.sum.withLock { $0 = sum } } }
             try unsafe reader.read(into: buffer, at: offset)
         }
     }
 
+    func checkingParity() -> any BaseSource {
+        var base = self
+        base.check = Check(format)
+        return base
+    }
+
     func verify(isCancelled: () -> Bool) throws(BaseError) {
         var pacer = Pacer(maintenance)
-        var next = 0
-        while let pages = format.run(from: next) {
-            guard !isCancelled() else { throw .unreachable("the check of the parity was stopped") }
-            try withReader { (reader) throws(ShardReadError) in try reader.checkParity(of: pages) }
-            pacer.pay(pages.count * format.stride * format.encoding.ratio.data, unless: isCancelled)
-            next = pages.upperBound
+        let ratio = format.encoding.ratio
+        for pages in check?.sum.withLock({ $0.take() })?.unconfirmed ?? [0..<format.pageCount] {
+            for runs in PageRequest.windows(of: pages, shards: ratio.total) {
+                guard !isCancelled() else {
+                    throw .unreachable("the check of the parity was stopped")
+                }
+                try withReader { (reader) throws(ShardReadError) in try reader.checkParity(of: runs)
+                }
+                pacer.pay(runs.joined().count * format.stride * ratio.data, unless: isCancelled)
+            }
         }
     }
 

@@ -62,8 +62,13 @@ package struct ShardDirectory: Sendable {
     package let path: String
     package let diskType: String
     package let disk: any Disk
+    let bulkPolicy: BulkWriter.Policy?
 
-    package init(number: Int, path: String, diskType: String, disk: any Disk) {
+    package init(
+        number: Int, path: String, diskType: String, disk: any Disk,
+        bulkPolicy: BulkWriter.Policy? = nil
+    ) {
+        self.bulkPolicy = bulkPolicy
         self.number = number
         self.path = path
         self.diskType = diskType

@@ -30,13 +30,12 @@ struct ShardWriter {
         let base = ShardBase(format: format, origin: .listed(sources, access))
         let wanted = Set(write.targets.map(\.number)).sorted()
         return try stream(format, isFirst: false) { send in
-            var next = 0
-            while let pages = format.run(from: next) {
-                let pieces = try base.withReader { (reader) throws(ShardReadError) in
-                    try reader.restore(wanted, pages: pages)
+            let shards = max(wanted.count, format.encoding.ratio.data)
+            for runs in PageRequest.windows(of: 0..<format.pageCount, shards: shards) {
+                let restored = try base.withReader { (reader) throws(ShardReadError) in
+                    try reader.restore(wanted, runs: runs)
                 }
-                next = pages.upperBound
-                try send(pieces, next)
+                for (pages, pieces) in zip(runs, restored) { try send(pieces, pages.upperBound) }
             }
             return format.encoding
         }

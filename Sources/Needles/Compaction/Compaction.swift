@@ -50,8 +50,10 @@ final class CompactionProgress: @unchecked Sendable {
 ///
 /// Not thread-safe.
 struct CompactionCopier {
-    /// The size of the write buffer.
+    /// The longest read of the source.
     static let piece = 1 << 20
+    /// The length up to which records are gathered for one write.
+    private static let gatheredBytes = 64 << 10
     /// The append time of a record that only hides an older version; it has long expired.
     static let expiredTime = RecordScanner.earliestTime + 1
 
@@ -60,7 +62,9 @@ struct CompactionCopier {
     var builder: IndexBuilder
     private(set) var end: UInt64
     private var buffer = ByteBuffer()
-    private var bufferStart: UInt64
+    private let writer: BulkWriter
+    /// The records below this offset can be read from the target.
+    private var flushedEnd: UInt64
     /// The number of needles that failed verification but were copied anyway.
     private(set) var damagedNeedles = 0
     /// The damaged needles with their new offsets.
@@ -89,6 +93,7 @@ struct CompactionCopier {
 
     init(
         source: DataFile, target: DataFile, index: NeedleIndex, pacer: Pacer,
+        policy: BulkWriter.Policy?,
         summaries: @escaping @Sendable (NeedleKey) -> RecordSummary?,
         isOver: @escaping @Sendable () -> Bool
     ) {
@@ -96,7 +101,8 @@ struct CompactionCopier {
         self.target = target
         builder = IndexBuilder(index: index, data: target, from: nil)
         end = target.firstLocalRecord
-        bufferStart = end
+        flushedEnd = end
+        writer = BulkWriter(target.file, policy)
         self.pacer = pacer
         self.isOver = isOver
         self.summaries = summaries
@@ -143,7 +149,7 @@ struct CompactionCopier {
                 try flush()
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
-                (end, bufferStart) = (record.end, record.end)
+                (end, flushedEnd) = (record.end, record.end)
                 return try builder.apply(record, summary: entry.summary ?? summaries(key))
             }
             time = frame.appendedAt
@@ -215,7 +221,7 @@ struct CompactionCopier {
             length: target.length(size: size), appendedAt: summary.appendTime, isDelete: size == 0)
         end = record.end
         try builder.apply(record, summary: summary)
-        if buffer.readableBytes >= CompactionCopier.piece { try flush() }
+        if buffer.readableBytes >= CompactionCopier.gatheredBytes { try writeBuffer() }
     }
 
     /// Ends a rebase with a record that has no effect.
@@ -226,7 +232,7 @@ struct CompactionCopier {
         try flush()
         let garbage = builder.counts.deletedBytes
         end = try builder.appendTerminator(at: end, time: time, from: builder.counts.maxKey)
-        (bufferStart, builder.counts.deletedBytes) = (end, garbage)
+        (flushedEnd, builder.counts.deletedBytes) = (end, garbage)
     }
 
     /// Notes that the record which is copied next is damaged.
@@ -269,7 +275,7 @@ struct CompactionCopier {
     private mutating func appendTerminator(now: UInt64, from key: NeedleKey) throws(NeedleError) {
         try flush()
         end = try builder.appendTerminator(at: end, time: now * 1_000_000_000, from: key)
-        (bufferStart, endsDamaged) = (end, false)
+        (flushedEnd, endsDamaged) = (end, false)
     }
 
     /// Copies a record that was appended while the compaction ran.
@@ -282,7 +288,7 @@ struct CompactionCopier {
         // Skip the delete of a needle that was not copied.
         if record.isDelete, old == nil { return }
         // The builder reads the lifetime of the replaced file from the target.
-        if let old, old.offset >= bufferStart, !builder.counts.ages.expiring.isEmpty { try flush() }
+        if let old, old.offset >= flushedEnd, !builder.counts.ages.expiring.isEmpty { try flush() }
         try append(
             record.header.id, IndexEntry(offset: record.offset, size: record.header.size),
             time: record.appendedAt, lifetime: record.lifetime, isDelete: record.isDelete)
@@ -295,17 +301,9 @@ struct CompactionCopier {
     ) throws(NeedleError) {
         let (offset, size, length) = (entry.offset, entry.size, source.length(size: entry.size))
         let place = end
-        if length > UInt64(CompactionCopier.piece) {
-            try flush()
-            try disk { () throws(DiskError) in
-                if let bytes { return try target.file.write(bytes.readableBytesSpan, at: place) }
-                // If the record is truncated, its missing part stays zero.
-                let there = try source.file.length()
-                let whole = min(length, there - min(offset, there))
-                try target.file.copy(from: source, at: offset, to: place, length: whole)
-            }
-            bufferStart = place + length
-            target.file.startWriteback(after: place..<bufferStart)
+        if length > UInt64(CompactionCopier.gatheredBytes) {
+            try writeBuffer()
+            try writeLong(offset..<offset + length, bytes)
         } else {
             let before = buffer.readableBytes
             if let bytes {
@@ -327,19 +325,39 @@ struct CompactionCopier {
                 offset: place, header: header, length: length, appendedAt: time,
                 isDelete: isDelete, lifetime: lifetime),
             summary: entry.summary ?? summaries(key))
-        if buffer.readableBytes >= CompactionCopier.piece { try flush() }
+        if buffer.readableBytes >= CompactionCopier.gatheredBytes { try writeBuffer() }
     }
 
-    /// Writes the buffered records.
-    mutating func flush() throws(NeedleError) {
-        guard buffer.readableBytes > 0 else { return }
-        let start = bufferStart
-        try disk { () throws(DiskError) in
-            try target.file.write(buffer.readableBytesSpan, at: start)
+    /// Writes a range of the source at ``end``; `loaded` has its start, if the caller has read it.
+    private func writeLong(_ range: Range<UInt64>, _ loaded: ByteBuffer?) throws(NeedleError) {
+        if let loaded { try write(loaded, at: end) }
+        var piece = ByteBuffer()
+        for done in stride(from: loaded?.readableBytes ?? 0, to: range.count, by: Self.piece) {
+            let count = min(Self.piece, range.count - done)
+            piece.clear()
+            try readAppending(
+                &piece, source.file, at: range.lowerBound + UInt64(done), count: count)
+            // If the record is truncated, its missing part stays zero.
+            piece.writeRepeatingByte(0, count: count - piece.readableBytes)
+            try write(piece, at: end + UInt64(done))
         }
-        bufferStart += UInt64(buffer.readableBytes)
+    }
+
+    private func write(_ bytes: ByteBuffer, at offset: UInt64) throws(NeedleError) {
+        try disk { () throws(DiskError) in try writer.write(bytes.readableBytesSpan, at: offset) }
+    }
+
+    private mutating func writeBuffer() throws(NeedleError) {
+        guard buffer.readableBytes > 0 else { return }
+        try write(buffer, at: end - UInt64(buffer.readableBytes))
         buffer.clear()
-        target.file.startWriteback(after: start..<bufferStart)
+    }
+
+    /// Returns once the target has all records.
+    mutating func flush() throws(NeedleError) {
+        try writeBuffer()
+        try disk { [writer] () throws(DiskError) in try writer.flush() }
+        flushedEnd = end
     }
 }
 

@@ -199,6 +199,7 @@ struct Compactor: ~Copyable, Sendable {
     ) -> CompactionCopier {
         var copier = CompactionCopier(
             source: view ?? source, target: target, index: index, pacer: volume.makePacer(),
+            policy: volume.environment.bypass?.bulkPolicy,
             summaries: { key in
                 guard volume.state.withLock({ $0.tally != nil }) else { return nil }
                 return (try? volume.summarizedEntry(key))?.summary

@@ -10,9 +10,11 @@ struct DataMirror {
 
     let source: DataFile
     let target: any DiskFile
+    private let writer: BulkWriter
     private var copied: UInt64 = 0
 
-    init(of source: DataFile, in target: any DiskFile) {
+    init(of source: DataFile, in target: any DiskFile, policy: BulkWriter.Policy?) {
+        writer = BulkWriter(target, policy)
         (self.source, self.target) = (source, target)
     }
 
@@ -35,12 +37,14 @@ struct DataMirror {
             let range = copied..<min(end, copied + Self.segmentBytes)
             let written = try checksum(range, of: file) { (bytes, offset) throws(NeedleError) in
                 try disk { () throws(DiskError) in
-                    try target.write(bytes.readableBytesSpan, at: offset)
+                    try writer.write(bytes.readableBytesSpan, at: offset)
                 }
-                target.startWriteback(at: offset, length: UInt64(bytes.readableBytes))
                 try pace(bytes.readableBytes)
             }
-            try disk { () throws(DiskError) in try target.sync() }
+            try disk { () throws(DiskError) in
+                try writer.flush()
+                try target.sync()
+            }
             let stored = UncachedFile(target, end: range.upperBound, pacer: Pacer(nil)) { false }
             guard try checksum(range, of: stored) == written else {
                 throw .io(

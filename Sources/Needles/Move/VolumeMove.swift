@@ -90,7 +90,10 @@ package final class VolumeMove: Sendable {
         // A torn end and SeaweedFS's index files are not copied, so they are dealt with here.
         try volume.exclusively { [volume] () throws(NeedleError) in try volume.prepareForChange() }
         let source = volume.state.withLock { $0.generation }
-        var copy = Copy(data: DataMirror(of: source.data, in: try createFile()), source: source)
+        var copy = Copy(
+            data: DataMirror(
+                of: source.data, in: try createFile(), policy: volume.environment.bypass?.bulkPolicy
+            ), source: source)
         defer { prepared.withLock { [copy] in $0 = copy } }
         let meter = volume.meters.rewrite
         let entries = sharesIndex ? 0 : volume.state.withLock { $0.counts.files }

@@ -44,6 +44,11 @@ struct RangeChecksums {
         return ~(after ^ RangeChecksums.shift(before ^ .max, by: length))
     }
 
+    /// Returns the checksum of two consecutive ranges from theirs; the second has `length` bytes.
+    static func joining(_ first: UInt32, _ second: UInt32, length: UInt64) -> UInt32 {
+        shift(first, by: length) ^ second
+    }
+
     private mutating func prefix(to end: UInt64) throws(NeedleError) -> UInt32? {
         let wanted = Int((end - base) / UInt64(RangeChecksums.block))
         while prefixes.count <= wanted {

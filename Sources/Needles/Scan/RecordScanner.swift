@@ -270,13 +270,21 @@ struct RecordScanner {
         }
         // Otherwise the window would move to the footer, and then back to the data.
         if length <= UInt64(PositionedBuffer.window) { _ = try load(offset, Int(length)) }
+        // Long data is read before its footer, so that disks and shards are read in order.
+        let early =
+            dataLength > UInt64(PositionedBuffer.window)
+            ? Result { () throws(NeedleError) in try longChecksum(at: start, length: dataLength) }
+            : nil
         guard let footer = try footer(offset, header, dataLength) else {
             return .damage(reason: "no footer")
         }
         guard version < 3 || footer.time != 0 else {
             return .damage(reason: "append time 0")
         }
-        let crc = header.size > 0 ? try checksum(at: start, length: dataLength) : 0
+        let crc: UInt32 =
+            if let early { try early.get() } else if header.size > 0 {
+                try checksum(at: start, length: dataLength)
+            } else { 0 }
         guard header.size == 0 || Record.isRight(stored: footer.checksum, for: crc) else {
             return .damage(reason: "checksum \(hex(footer.checksum)) over data of \(hex(crc))")
         }
@@ -454,8 +462,17 @@ struct RecordScanner {
         return (start + 4, length)
     }
 
+    /// Returns the checksum of data that reaches past the window, without moving the window.
+    private func longChecksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
+        let index = window.index(of: start, count: 0) ?? buffer.readableBytes
+        let known = min(UInt64(buffer.readableBytes - index), length)
+        return try data.checksum(
+            at: start + known, length: length - known,
+            continuing: window.checksum(at: index, count: Int(known)))
+    }
+
     private mutating func checksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
-        guard length <= UInt64(PositionedBuffer.window), let index = try load(start, Int(length))
+        guard let index = try load(start, Int(length))
         else { return try data.checksum(at: start, length: length) }
         return window.checksum(at: index, count: Int(length))
     }

@@ -9,12 +9,8 @@ internal import Synchronization
 /// unreadable sector reads as filler bytes. In both cases, the affected records fail verification
 /// like any other damaged record.
 package final class UncachedFile: DiskFile {
-    /// The size of one disk read.
-    private static let blockBytes: UInt64 = 256 << 10
-    /// The number of recently read blocks kept in memory.
-    ///
-    /// They save disk reads when a scan reads a record's footer and then goes back to its data.
-    private static let keptBlocks = 32
+    /// The size of the recently read blocks that stay in memory, because a scan's windows overlap.
+    private static let keptBytes: UInt64 = 3 << 20
     /// The alignment that `O_DIRECT` requires of offsets, lengths and addresses.
     private static let alignment = 4096
     static let filler: UInt8 = 0xa5
@@ -26,6 +22,9 @@ package final class UncachedFile: DiskFile {
 
     private let source: any DiskFile
     private let end: UInt64
+    /// The size of one disk read.
+    private let blockBytes: UInt64
+    private let fillsBadSectors: Bool
     private let isOver: @Sendable () -> Bool
     /// The `O_DIRECT` descriptor, or -1 if it could not be opened.
     private let descriptor: CInt
@@ -35,13 +34,23 @@ package final class UncachedFile: DiskFile {
     ///
     /// `pacer` limits the rate of disk reads. Disk reads fail once `isOver` returns true.
     package init(
-        _ source: any DiskFile, end: UInt64, pacer: Pacer, isOver: @escaping @Sendable () -> Bool
+        _ source: any DiskFile, end: UInt64, pacer: Pacer, blockBytes: UInt64 = 256 << 10,
+        fillsBadSectors: Bool = true, isOver: @escaping @Sendable () -> Bool
     ) {
+        (self.blockBytes, self.fillsBadSectors) = (blockBytes, fillsBadSectors)
         (self.source, self.end, self.isOver) = (source, end, isOver)
         state = Mutex(State(pacer: pacer))
         // Reopen by descriptor, because a compaction may have replaced the file at the path.
         let path = source.systemDescriptor.map { "/proc/self/fd/\($0)" }
         descriptor = path.map { unsafe open($0, O_RDONLY | O_CLOEXEC | __O_DIRECT) } ?? -1
+    }
+
+    /// Creates a view of a file that was just written, in which a bad sector is an error.
+    convenience init(scanning source: any DiskFile, end: UInt64) {
+        self.init(source, end: end, pacer: Pacer(nil), blockBytes: 1 << 20, fillsBadSectors: false)
+        {
+            false
+        }
     }
 
     deinit { if descriptor >= 0 { close(descriptor) } }
@@ -60,7 +69,7 @@ package final class UncachedFile: DiskFile {
         var done = 0
         while done < total {
             let position = offset + UInt64(done)
-            let skipped = Int(position % UncachedFile.blockBytes)
+            let skipped = Int(position % blockBytes)
             let bytes = try block(at: position - UInt64(skipped))
             let count = min(total - done, bytes.readableBytes - skipped)
             unsafe bytes.withUnsafeReadableBytes { block in
@@ -76,9 +85,10 @@ package final class UncachedFile: DiskFile {
         let known = state.withLock { state in state.blocks.last { $0.start == start }?.bytes }
         if let known { return known }
         guard !isOver() else { throw DiskError(call: "scrub", path: path, code: ECANCELED) }
-        let count = Int(min(UncachedFile.blockBytes, end - start))
+        let count = Int(min(blockBytes, end - start))
         var bytes = state.withLock {
-            $0.blocks.count < UncachedFile.keptBlocks ? ByteBuffer() : $0.blocks.removeFirst().bytes
+            $0.blocks.count < UncachedFile.keptBytes / blockBytes
+                ? ByteBuffer() : $0.blocks.removeFirst().bytes
         }
         if try !fetch(at: start, count: count, into: &bytes) {
             var sector = ByteBuffer()
@@ -108,6 +118,7 @@ package final class UncachedFile: DiskFile {
         } catch {
             guard error.isMediaError else { throw error }
             (source as? MonitoredFile)?.monitor.health.suspect()
+            guard fillsBadSectors else { throw error }
             return false
         }
     }

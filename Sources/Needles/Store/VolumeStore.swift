@@ -116,6 +116,8 @@ public final class VolumeStore: Sendable {
     package let baseReaders: WorkerPool
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
+    /// How maintenance writes large files; `nil` if direct I/O is switched off.
+    package var bulkPolicy: BulkWriter.Policy? { bypass?.bulkPolicy }
     /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
     private let opener: WorkerPool

@@ -8,7 +8,9 @@ final class BaseReader: Sendable {
     /// The largest read of the source.
     static let piece = 4 << 20
     /// The number of loaded ranges that are kept, because a scan goes back within a record.
-    private static let keptRanges = 3
+    private static let keptRanges = 2
+    /// The shortest range that is worth a thread.
+    private static let prefetchedBytes = 1 << 20
     static let filler: UInt8 = 0xa5
 
     let volume: VolumeID
@@ -23,6 +25,7 @@ final class BaseReader: Sendable {
     private let readsAhead: Bool
     private let origin: (any BaseSource)?
     private let loaded = Mutex<[(start: UInt64, bytes: ByteBuffer)]>([])
+    private let prefetched = Mutex<(range: Range<UInt64>, call: BackgroundCall<ByteBuffer?>)?>(nil)
 
     /// Creates a reader; `source` is `nil` outside a server.
     init(
@@ -43,6 +46,11 @@ final class BaseReader: Sendable {
     /// Another reader of the same base, which fails only while a known holder does not answer.
     var acceptingLoss: BaseReader {
         BaseReader(encoding, of: volume, fillsMissing: true, source: origin)
+    }
+
+    /// Another reader of the same base; see ``BaseSource/checkingParity()``.
+    var checkingParity: BaseReader {
+        BaseReader(encoding, of: volume, source: origin?.checkingParity())
     }
 
     /// Returns whether a header begins in a page that was beyond repair, so that its key is lost.
@@ -81,7 +89,8 @@ final class BaseReader: Sendable {
                 }
                 done += count
             } else if readsAhead {
-                try load(position..<encoding.baseSize)
+                let rest = position..<encoding.baseSize
+                prefetch(rest.dropFirst(try load(rest).readableBytes))
             } else {
                 try unsafe fetch(into: rest, at: position)
                 done += rest.count
@@ -92,15 +101,39 @@ final class BaseReader: Sendable {
     /// Returns the first ``piece`` bytes of a range, and keeps them in memory for the next reads.
     @discardableResult
     func load(_ range: Range<UInt64>) throws(DiskError) -> ByteBuffer {
-        let count = min(range.count, Self.piece)
-        var bytes = ByteBuffer(capacity: count)
-        try unsafe bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: count) {
-            buffer throws(DiskError) in
-            try unsafe fetch(into: .init(rebasing: buffer[..<count]), at: range.lowerBound)
-            return count
+        let range = range.prefix(Self.piece)
+        let early = prefetched.withLock { $0.take() }
+        let result =
+            if let bytes = try early?.call.wait(), early?.range == range { bytes } else {
+                try unsafe Self.buffer(for: range, filledBy: fetch)
+            }
+        loaded.withLock { $0 = $0.suffix(Self.keptRanges - 1) + [(range.lowerBound, result)] }
+        return result
+    }
+
+    /// Begins to read the range that ``load(_:)`` will get next.
+    ///
+    /// A failure is dropped, so that only the caller's own read decides what it means.
+    func prefetch(_ range: Range<UInt64>) {
+        let range = range.prefix(Self.piece)
+        guard range.count >= Self.prefetchedBytes, let origin else { return }
+        let call = BackgroundCall<ByteBuffer?>(name: "read-ahead") {
+            try? unsafe Self.buffer(for: range) { buffer, offset throws(BaseError) in
+                try unsafe origin.read(into: buffer, at: offset)
+            }
         }
-        loaded.withLock { [bytes] in
-            $0 = $0.suffix(Self.keptRanges - 1) + [(range.lowerBound, bytes)]
+        prefetched.withLock { $0 = (range, call) }
+    }
+
+    private static func buffer<Failure>(
+        for range: Range<UInt64>,
+        filledBy read: (UnsafeMutableRawBufferPointer, UInt64) throws(Failure) -> Void
+    ) throws(Failure) -> ByteBuffer {
+        var bytes = ByteBuffer(capacity: range.count)
+        try unsafe bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: range.count) {
+            buffer throws(Failure) in
+            try unsafe read(.init(rebasing: buffer[..<range.count]), range.lowerBound)
+            return range.count
         }
         return bytes
     }

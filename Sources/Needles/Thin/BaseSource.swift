@@ -11,11 +11,15 @@ package protocol BaseSource: Sendable {
     /// Checks that the redundancy of the whole base agrees with its content.
     func verify(isCancelled: () -> Bool) throws(BaseError)
 
+    /// Returns a source whose reads, if they are in order, leave little to its later `verify`.
+    func checkingParity() -> any BaseSource
+
     /// Returns whether no page of a range can be read, if that is known without trying each.
     func lacksAll(of range: Range<UInt64>) -> Bool
 }
 
 extension BaseSource {
+    package func checkingParity() -> any BaseSource { self }
     package func lacksAll(of range: Range<UInt64>) -> Bool { false }
 }
 

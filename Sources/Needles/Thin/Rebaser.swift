@@ -99,14 +99,15 @@ final class Rebaser {
         if let table = request.table?.table, table.header.encoding == encoding {
             return (table, base)
         }
-        try base.verify { request.isCancelled() || volume.committer.isClosed }
+        let checked = base.checkingParity
         let meter = volume.meters.rewrite
         meter.begin(total: encoding.baseSize, weight: Weight.scan)
-        let table = try TableScan.run(base, superBlock, paths: paths, on: environment.disk) {
+        let table = try TableScan.run(checked, superBlock, paths: paths, on: environment.disk) {
             (bytes) throws(NeedleError) in
             meter.advance(by: bytes)
             try pace(bytes)
         }
+        try checked.verify { request.isCancelled() || volume.committer.isClosed }
         return (table, base)
     }
 
@@ -230,6 +231,9 @@ final class Rebaser {
             rest = rest.dropFirst(run.count)
             // A failure may concern only a neighbour; each record's own read decides.
             let loaded = try? view.thin?.base.load(start..<end)
+            if let next = rest.first?.entry.offset {
+                view.thin?.base.prefetch(next..<endOfRun(rest))
+            }
             for (key, entry) in run {
                 try willCopy(entry)
                 let bytes = loaded?.getSlice(

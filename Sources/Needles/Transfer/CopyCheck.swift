@@ -70,11 +70,11 @@ struct CopyCheck {
     ///
     /// Returns `nil` to leave the indexing to the normal opening of the volume. This happens if the
     /// `.idx` is unusable. It also happens for an intact copy from SeaweedFS, if
-    /// `origin.keepsIndex` is set.
+    /// `origin.keepsIndex` is set. The records are read through `view`, if there is one.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
         now: UInt64, bases: BaseProvider? = nil, summarizes: Bool = false, meter: PassMeter? = nil,
-        on target: any Disk = PosixDisk()
+        reading view: UncachedFile? = nil, on target: any Disk = PosixDisk()
     ) throws(NeedleError) {
         let id = paths.name.id
         let data = try DataFile.open(file, of: paths.name, bases: bases)
@@ -97,7 +97,8 @@ struct CopyCheck {
         try VolumeStore.makeDirectories(CopyCheck.folder(paths))
         let index = try NeedleIndex(volume: id, path: CopyCheck.folder(paths) + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
-        var scan = try CopyScan(data, length: length, rows: rows, indexed: origin.indexedLength)
+        var scan = try CopyScan(
+            view.map(data.view) ?? data, length: length, rows: rows, indexed: origin.indexedLength)
         try scan.run(into: &builder, summarizes: summarizes, meter: meter)
         guard origin.indexedLength != nil || scan.skipped.all > 0 || !origin.keepsIndex else {
             index.close()

@@ -21,6 +21,10 @@ package final class DetachedCopy: Sendable {
     private let paths: VolumePaths
     private let target: any Disk
     private let file: any DiskFile
+    /// The writer of a whole copy; an increment stays cached, because it is copied again.
+    private let writer: BulkWriter?
+    /// The checksum of the bytes from the superblock's end to `end`, if they came in one run.
+    private let received = Mutex<(end: UInt64, checksum: UInt32)?>((0, 0))
     private let rows: any DiskFile
     /// The offset in the source's data file at which this copy begins.
     private let start: UInt64
@@ -38,6 +42,11 @@ package final class DetachedCopy: Sendable {
             try file.truncate(to: min(kept, try file.length()))
             return (file, try target.open(paths.incomingIndex, .createOrTruncate))
         }
+        // A resumed copy truncates this file, and no late write may follow that.
+        var policy = BulkWriter.Policy()
+        policy.writesBehind = false
+        let isRemote = target.networkFileSystem(at: folder) != nil
+        writer = start == 0 ? BulkWriter(file, isRemote ? nil : policy) : nil
     }
 
     deinit {
@@ -47,7 +56,12 @@ package final class DetachedCopy: Sendable {
 
     /// Returns the offset in the source's data file at which the received bytes end.
     package func end() throws(NeedleError) -> UInt64 {
-        start + (try disk { () throws(DiskError) in try file.length() })
+        try flush()
+        return start + (try disk { () throws(DiskError) in try file.length() })
+    }
+
+    private func flush() throws(NeedleError) {
+        try disk { () throws(DiskError) in try writer?.flush() }
     }
 
     /// Writes a piece of the source's data file.
@@ -56,10 +70,20 @@ package final class DetachedCopy: Sendable {
             throw .invalid("volume \(paths.name.id): expected data from \(start), found \(offset)")
         }
         try disk { () throws(DiskError) in
-            try unsafe file.write(bytes.span.bytes, at: offset - start)
+            guard let writer else {
+                return try unsafe file.write(bytes.span.bytes, at: offset - start)
+            }
+            try unsafe writer.write(bytes.span.bytes, at: offset)
         }
-        // An increment is copied into another file, so only a whole copy has to reach the disk.
-        if start == 0 { file.startWriteback(after: offset..<offset + UInt64(bytes.count)) }
+        received.withLock { received in
+            guard let (end, checksum) = received.take(), end == offset else { return }
+            let head = min(bytes.count, max(0, SuperBlock.length - Int(offset)))
+            received = unsafe (
+                end + UInt64(bytes.count),
+                CRC32C.checksum(
+                    bytes.span.bytes.extracting(head..<bytes.count), continuing: checksum)
+            )
+        }
     }
 
     /// Writes a piece of the source's `.idx`.
@@ -68,6 +92,7 @@ package final class DetachedCopy: Sendable {
     }
 
     package func sync() throws(NeedleError) {
+        try flush()
         try disk { () throws(DiskError) in try file.sync() }
     }
 
@@ -86,7 +111,7 @@ package final class DetachedCopy: Sendable {
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
-        let id = paths.name.id
+        let (id, length) = (paths.name.id, try end() - start)
         var superBlock = SuperBlock(replication: .single, ttl: .none)
         if start == 0 {
             superBlock = try DataFile(volume: id, opening: file).superBlock
@@ -94,9 +119,10 @@ package final class DetachedCopy: Sendable {
             superBlock.version = UInt8(clamping: version)
         }
         guard version == 0 || version == superBlock.version else { return false }
-        let (first, length) = (start == 0 ? superBlock.firstRecord : 0, try end() - start)
+        let first = start == 0 ? superBlock.firstRecord : 0
+        let view = writer?.isDirect == true ? UncachedFile(scanning: file, end: length) : file
         var scanner = RecordScanner(
-            DataFile(volume: id, file: file, superBlock: superBlock), from: first, to: length)
+            DataFile(volume: id, file: view, superBlock: superBlock), from: first, to: length)
         while case .record(let record) = try scanner.next() {
             guard record.metaCRC == .own else { return false }
             each(record.header.id)
@@ -111,6 +137,9 @@ package final class DetachedCopy: Sendable {
     ///
     /// - Returns: The keys of the damaged files.
     package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
+        try flush()
+        // The check may correct the file.
+        received.withLock { $0 = nil }
         var origin = origin
         origin.keepsIndex = false
         return try checked.withLock { (checked) throws(NeedleError) -> Set<NeedleKey> in
@@ -152,6 +181,7 @@ package final class DetachedCopy: Sendable {
     package func finish(
         at path: String, replication: ReplicaPlacement, ttl: TimeToLive
     ) throws(NeedleError) -> Loss {
+        try flush()
         let data = try DataFile(volume: paths.name.id, opening: file)
         let loss = try checked.withLock { (checked) throws(NeedleError) -> Loss in
             var loss = Loss()
@@ -173,6 +203,17 @@ package final class DetachedCopy: Sendable {
             try target.rename(paths.data, to: path)
         }
         return loss
+    }
+
+    /// Returns the checksum of the finished file, without reading it again if possible.
+    package func checksum() throws(NeedleError) -> UInt32 {
+        let (data, end) = (try DataFile(volume: paths.name.id, opening: file), try end())
+        guard let rest = received.withLock({ $0 }), rest.end == end else {
+            return try data.checksum(at: 0, length: end)
+        }
+        let head = UInt64(SuperBlock.length)
+        return RangeChecksums.joining(
+            try data.checksum(at: 0, length: head), rest.checksum, length: end - head)
     }
 
     /// Truncates the data file at `path` to `length`, appends the received bytes and syncs.

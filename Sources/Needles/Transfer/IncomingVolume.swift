@@ -16,6 +16,7 @@ public final class IncomingVolume: Sendable {
     /// The local replica that the copy will replace.
     private let older: Volume?
     private let file: any DiskFile
+    private let writer: BulkWriter
     private let index: any DiskFile
     private let expected: Atomic<UInt64>
     private var length: UInt64 { expected.load(ordering: .acquiring) }
@@ -55,6 +56,7 @@ public final class IncomingVolume: Sendable {
             try? disk.remove(paths.incoming)
             throw NeedleError(error)
         }
+        writer = BulkWriter(file, store.bulkPolicy)
     }
 
     /// Raises the expected length of the data file after the source has appended to it.
@@ -73,8 +75,8 @@ public final class IncomingVolume: Sendable {
     ///
     /// Blocks.
     public func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
-        try write(bytes, at: offset, to: file, limit: length)
-        file.startWriteback(after: offset..<offset + UInt64(bytes.count))
+        try require(bytes, at: offset, within: length)
+        try disk { () throws(DiskError) in try unsafe writer.write(bytes.span.bytes, at: offset) }
     }
 
     /// Writes a piece of the source's `.idx`.
@@ -83,17 +85,17 @@ public final class IncomingVolume: Sendable {
     /// resurrect an older version or a deleted file. Throws if the `.idx` grows far larger than the
     /// data file, since a valid index entry is always smaller than its record.
     public func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
-        try write(bytes, at: offset, to: index, limit: length + IncomingVolume.indexSlack)
+        try require(bytes, at: offset, within: length + IncomingVolume.indexSlack)
+        try disk { () throws(DiskError) in try unsafe index.write(bytes.span.bytes, at: offset) }
     }
 
-    private func write(
-        _ bytes: [UInt8], at offset: UInt64, to file: any DiskFile, limit: UInt64
+    private func require(
+        _ bytes: [UInt8], at offset: UInt64, within limit: UInt64
     ) throws(NeedleError) {
         guard offset <= limit, UInt64(bytes.count) <= limit - offset else {
             throw .invalid(
                 "volume \(paths.name.id): expected \(length) bytes of data, found more")
         }
-        try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: offset) }
     }
 
     /// Verifies the received data against the received index, after the last write.
@@ -103,6 +105,7 @@ public final class IncomingVolume: Sendable {
     package func check(_ origin: CopyOrigin) throws(NeedleError) -> Set<NeedleKey> {
         try checked.withLock { (checked) throws(NeedleError) -> Set<NeedleKey> in
             if !checked.isDone {
+                try disk { () throws(DiskError) in try writer.flush() }
                 let found = try disk { () throws(DiskError) in try file.length() }
                 guard found == length else {
                     throw .invalid(
@@ -111,7 +114,8 @@ public final class IncomingVolume: Sendable {
                 checked.check = try CopyCheck(
                     file, rows: index, paths: paths, origin: origin,
                     now: store.environment(directory).now(), bases: store.configuration.bases,
-                    summarizes: origin.indexedLength != nil, meter: checkMeter)
+                    summarizes: origin.indexedLength != nil, meter: checkMeter,
+                    reading: writer.isDirect ? UncachedFile(scanning: file, end: found) : nil)
                 checked.isDone = true
             }
             return Set((checked.check?.damaged ?? [:]).keys)

@@ -101,16 +101,12 @@ public struct DataSnapshot: Sendable {
     ///
     /// Blocks.
     public func read(at offset: UInt64, count: Int) throws(NeedleError) -> [UInt8] {
-        var failure: DiskError?
-        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, length in
-            let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
-            do throws(DiskError) {
-                length = try unsafe file.read(into: room, at: offset)
-            } catch {
-                failure = error
-            }
+        let bytes: [UInt8]
+        do {
+            bytes = try file.bytes(at: offset, count: count)
+        } catch {
+            return try salvage(at: offset, count: count, after: NeedleError(error))
         }
-        if let failure { return try salvage(at: offset, count: count, after: NeedleError(failure)) }
         guard bytes.count == count else {
             throw .io("\(file.path): expected \(count) bytes at \(offset), found \(bytes.count)")
         }

@@ -45,6 +45,13 @@ final class CacheBypass: Sendable {
         self.sizes = sizes
     }
 
+    /// How copies, compactions and shards are written, which no client is about to read.
+    var bulkPolicy: BulkWriter.Policy {
+        var policy = BulkWriter.Policy()
+        (policy.cachedBytes, policy.geometry) = (sizes.cachedSpoolBytes, sizes.geometry)
+        return policy
+    }
+
     /// Counts a body against the rate, and returns whether it should bypass the cache.
     func shouldBypass(_ bytes: Int, now: @autoclosure () -> ContinuousClock.Instant = .now) -> Bool
     {

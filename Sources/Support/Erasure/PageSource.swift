@@ -1,7 +1,24 @@
 /// Names up to ``PageRun/limit`` pages of one shard.
-package struct PageRequest: Sendable {
+package struct PageRequest: Sendable, Hashable {
+    /// The most runs that are fetched at a time, which bounds the memory to 8 MiB.
+    static let windowRuns = 32
+
     package let shard: Int
     package let pages: Range<Int>
+
+    /// Cuts pages into runs, in groups that can be fetched from so many shards at a time.
+    package static func windows(of pages: Range<Int>, shards: Int) -> some Sequence<[Range<Int>]> {
+        let size = max(1, windowRuns / shards) * PageRun.limit
+        return stride(from: 0, to: pages.count, by: size).lazy.map { start in
+            stride(from: start, to: min(start + size, pages.count), by: PageRun.limit).map {
+                pages.dropFirst($0).prefix(PageRun.limit)
+            }
+        }
+    }
+
+    static func all(_ runs: [Range<Int>], of shards: [Int]) -> [PageRequest] {
+        runs.flatMap { pages in shards.map { PageRequest(shard: $0, pages: pages) } }
+    }
 }
 
 /// Supplies a ``ShardReader`` with pages, wherever the shards are.

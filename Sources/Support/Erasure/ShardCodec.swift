@@ -70,6 +70,26 @@ package final class ShardCodec: Sendable {
         pin(0)
     }
 
+    /// Adds what a part of a data shard contributes to the same part of each parity shard.
+    func add(_ part: ArraySlice<UInt8>, of shard: Int, to sums: inout [[UInt8]], at offset: Int) {
+        let table = table(for: Array(0..<ratio.total))
+        for index in sums.indices {
+            precondition(offset + part.count <= sums[index].count, "the part is too long")
+            let row = table[(index * ratio.data * Self.bytesPerCoefficient)...]
+            unsafe sums[index].withUnsafeMutableBufferPointer { sum in
+                var target = unsafe sum.baseAddress?.advanced(by: offset)
+                unsafe row.withUnsafeBufferPointer { row in
+                    unsafe part.withUnsafeBufferPointer { part in
+                        unsafe ec_encode_data_update(
+                            CInt(part.count), CInt(ratio.data), 1, CInt(shard),
+                            UnsafeMutablePointer(mutating: row.baseAddress),
+                            UnsafeMutablePointer(mutating: part.baseAddress), &target)
+                    }
+                }
+            }
+        }
+    }
+
     private func multiply(
         _ addresses: inout [UnsafeMutablePointer<UInt8>?], by table: [UInt8], length: Int
     ) {

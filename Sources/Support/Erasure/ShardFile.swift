@@ -49,16 +49,12 @@ package struct ShardFile: Sendable {
 
     /// Returns `nil` if the medium is damaged or the file is too short.
     private func read(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8]? {
-        var failure: DiskError?
-        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, length in
-            let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
-            do throws(DiskError) {
-                length = try unsafe file.read(into: room, at: offset)
-            } catch {
-                failure = error
-            }
+        do {
+            let bytes = try file.bytes(at: offset, count: count)
+            return bytes.count == count ? bytes : nil
+        } catch {
+            guard error.isMediaError else { throw error }
+            return nil
         }
-        if let failure, !failure.isMediaError { throw failure }
-        return bytes.count == count ? bytes : nil
     }
 }

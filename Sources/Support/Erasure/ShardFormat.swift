@@ -1,4 +1,5 @@
 internal import CISAL
+internal import Glibc
 package import Model
 
 /// The stored form of the shards of one encoding: a header, then pages with a checksum after each.
@@ -86,6 +87,19 @@ package struct ShardFormat: Sendable, Equatable {
                 let sum = unsafe checksum(of: page, number, shard).bigEndian
                 unsafe page.storeBytes(of: sum, toByteOffset: pageSize, as: UInt32.self)
                 unsafe page += stride
+            }
+        }
+    }
+
+    /// Returns whether `other` begins with the same pages, whatever their checksums are.
+    func hasSameContent(_ pages: ArraySlice<UInt8>, _ other: ArraySlice<UInt8>) -> Bool {
+        precondition(pages.count <= other.count, "there are too few pages to compare")
+        return unsafe pages.withUnsafeBytes { one in
+            unsafe other.withUnsafeBytes { two in
+                guard let first = one.baseAddress, let second = two.baseAddress else { return true }
+                return (0..<one.count / stride).allSatisfy {
+                    unsafe memcmp(first + $0 * stride, second + $0 * stride, pageSize) == 0
+                }
             }
         }
     }

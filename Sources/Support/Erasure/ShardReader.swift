@@ -6,13 +6,13 @@ internal import Model
 /// Each page is computed from the same page of other shards, so any number of shards may be
 /// damaged in different places.
 package struct ShardReader {
-    /// The number of runs that one read fetches at a time, which bounds its memory.
-    private static let batchLimit = 8
-
     private let format: ShardFormat
     private let source: any PageSource
     /// The number of bytes that had to be computed.
     package private(set) var reconstructedBytes = 0
+
+    /// The sum that gets the pages which ``read(into:at:)`` fetches.
+    package var parity: ParitySum?
 
     package init(_ format: ShardFormat, from source: any PageSource) {
         self.format = format
@@ -29,12 +29,18 @@ package struct ShardReader {
         var done = 0
         while done < buffer.count {
             let requests = requests(at: offset + UInt64(done), length: buffer.count - done)
-            for (request, run) in zip(requests, source.fetch(requests)) {
+            let (source, runs) = (source, source.fetch(requests))
+            var computed: ArraySlice<[UInt8]> = []
+            for (index, request) in requests.enumerated() {
                 let bytes: [UInt8]
-                if let run, run.isIntact {
+                if let run = runs[index], run.isIntact {
                     bytes = run.bytes
+                    parity?.add(run, of: request.shard, from: source)
                 } else {
-                    bytes = try complete([request.shard], [run], request.pages)[request.shard]
+                    if computed.isEmpty {
+                        computed = try computeNext(requests[index...], runs[index...])[...]
+                    }
+                    bytes = computed.removeFirst()
                 }
                 // Blocks consist of whole pages, so the base and the shards share page borders.
                 let skipped = (Int(offset) + done) % format.pageSize
@@ -43,39 +49,52 @@ package struct ShardReader {
         }
     }
 
-    /// Returns the same intact pages of several distinct shards, indexed by shard number.
-    package mutating func restore(
-        _ wanted: [Int], pages: Range<Int>
+    /// Computes as many of the runs that are not intact as one window allows.
+    private mutating func computeNext(
+        _ requests: ArraySlice<PageRequest>, _ runs: ArraySlice<PageRun?>
     ) throws(ShardReadError) -> [[UInt8]] {
-        let runs = fetch(wanted, pages)
-        var pieces = try complete(wanted, runs, pages)
-        for (shard, run) in zip(wanted, runs) where run?.isIntact != true {
-            format.addChecksums(to: &pieces[shard], as: pages, of: shard)
+        let lacking = zip(requests, runs).filter { $1?.isIntact != true }
+            .prefix(max(1, PageRequest.windowRuns / ratio.data))
+        let stripes = lacking.map { Stripe(ratio, pages: $0.pages, wanted: [$0.shard], runs: [$1]) }
+        return zip(lacking, try complete(stripes)).map { $1[$0.0.shard] }
+    }
+
+    /// Returns the intact pages of several distinct shards, by run and then by shard number.
+    package mutating func restore(
+        _ wanted: [Int], runs: [Range<Int>]
+    ) throws(ShardReadError) -> [[[UInt8]]] {
+        let found = fetch(wanted, runs)
+        var pieces = try complete(
+            zip(runs, found).map { Stripe(ratio, pages: $0, wanted: wanted, runs: $1) })
+        for index in runs.indices {
+            for (shard, run) in zip(wanted, found[index]) where run?.isIntact != true {
+                format.addChecksums(to: &pieces[index][shard], as: runs[index], of: shard)
+            }
         }
         return pieces
     }
 
     /// Checks that all shards have these pages intact, and that the parity follows from the data.
-    package func checkParity(of pages: Range<Int>) throws(ShardReadError) {
-        let stored = fetch(Array(0..<ratio.total), pages).compactMap {
-            $0?.isIntact == true ? $0?.bytes : nil
-        }
-        guard stored.count == ratio.total else {
-            throw .unavailable(page: pages.lowerBound, intact: stored.count)
-        }
-        var pieces = stored
+    package func checkParity(of runs: [Range<Int>]) throws(ShardReadError) {
         let parity = Array(ratio.data..<ratio.total)
-        ShardCodec.shared(ratio).compute(parity, from: Array(0..<ratio.data), in: &pieces)
-        for shard in parity {
-            format.addChecksums(to: &pieces[shard], as: pages, of: shard)
-            guard unsafe memcmp(pieces[shard], stored[shard], stored[shard].count) == 0 else {
+        for (pages, found) in zip(runs, fetch(Array(0..<ratio.total), runs)) {
+            let stored = found.compactMap { $0?.isIntact == true ? $0?.bytes : nil }
+            guard stored.count == ratio.total else {
+                throw .unavailable(page: pages.lowerBound, intact: stored.count)
+            }
+            var pieces = stored
+            ShardCodec.shared(ratio).compute(parity, from: Array(0..<ratio.data), in: &pieces)
+            for shard in parity where !format.hasSameContent(stored[shard][...], pieces[shard][...])
+            {
                 throw .wrongParity(shard: shard, pages: pages)
             }
         }
     }
 
-    private func fetch(_ shards: [Int], _ pages: Range<Int>) -> [PageRun?] {
-        source.fetch(shards.map { PageRequest(shard: $0, pages: pages) })
+    /// Returns the pages by run, and then in the order of `shards`.
+    private func fetch(_ shards: [Int], _ runs: [Range<Int>]) -> [[PageRun?]] {
+        let found = source.fetch(PageRequest.all(runs, of: shards))
+        return runs.indices.map { Array(found[($0 * shards.count)...].prefix(shards.count)) }
     }
 
     /// Returns one batch of the runs that hold a range of the base.
@@ -83,7 +102,7 @@ package struct ShardReader {
         let size = format.pageSize
         var requests: [PageRequest] = []
         var done = 0
-        while done < length, requests.count < Self.batchLimit {
+        while done < length, requests.count < PageRequest.windowRuns {
             let limit = min(length - done, PageRun.limit * size - (Int(offset) + done) % size)
             let extent = format.layout.extent(at: offset + UInt64(done), limit: limit)
             let (first, last) = (Int(extent.offset), Int(extent.offset) + extent.length - 1)
@@ -111,24 +130,26 @@ package struct ShardReader {
         }
     }
 
-    /// Computes the content that the `runs` of the wanted shards lack, but not its checksums.
-    private mutating func complete(
-        _ wanted: [Int], _ runs: [PageRun?], _ pages: Range<Int>
-    ) throws(ShardReadError) -> [[UInt8]] {
-        var stripe = Stripe(ratio, pages: pages, wanted: wanted)
-        stripe.add(runs, of: wanted)
-        var candidates = source.candidates.filter { !wanted.contains($0) }[...]
-        while let (page, intact) = stripe.weakestPage {
-            guard !candidates.isEmpty else {
-                throw stripe.hasAllAnswers
-                    ? .damaged(page: page, intact: intact)
-                    : .unavailable(page: page, intact: intact)
+    /// Computes the content that the wanted shards lack, but not its checksums.
+    ///
+    /// The stripes share their round trips.
+    private mutating func complete(_ stripes: consuming [Stripe]) throws(ShardReadError)
+        -> [[[UInt8]]]
+    {
+        let candidates = source.candidates
+        while true {
+            var round: [(stripe: Int, request: PageRequest)] = []
+            for index in stripes.indices {
+                round += try stripes[index].nextRequests(among: candidates).map { (index, $0) }
             }
-            let next = Array(candidates.prefix(ratio.data - intact))
-            candidates.removeFirst(next.count)
-            stripe.add(fetch(next, pages), of: next)
+            if round.isEmpty { break }
+            for (entry, run) in zip(round, source.fetch(round.map(\.request))) {
+                stripes[entry.stripe].add(run, of: entry.request.shard)
+            }
         }
-        reconstructedBytes += stripe.compute(stride: format.stride) * format.pageSize
-        return stripe.pieces
+        for index in stripes.indices {
+            reconstructedBytes += stripes[index].compute(stride: format.stride) * format.pageSize
+        }
+        return stripes.map(\.pieces)
     }
 }

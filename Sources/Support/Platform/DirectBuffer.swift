@@ -12,6 +12,9 @@ public final class DirectBuffer: Sendable {
         package var pieceBytes = DirectBuffer.capacity
 
         package init() {}
+
+        /// The length of each write of a ``BulkWriter``, which fills one half while it writes the other.
+        var halfBytes: Int { max(1, pieceBytes / pageBytes / 2) * pageBytes }
     }
 
     static let capacity = 2 << 20

@@ -4,10 +4,10 @@ import Glibc
 ///
 /// Partial pages at either end use the page cache, so that no page mixes direct and buffered I/O.
 /// Durability still requires a sync. On an error any part of the range may have been written.
-package struct DirectWriter {
+package struct DirectWriter: Sendable {
     private let file: any DiskFile
     private let direct: any DiskFile
-    private let buffer: DirectBuffer
+    let buffer: DirectBuffer
 
     /// Creates a writer, or returns `nil` if `file` cannot be opened for direct I/O.
     package init?(_ file: any DiskFile, through buffer: DirectBuffer) {
@@ -52,19 +52,29 @@ package struct DirectWriter {
             let isWhole = intoPage == 0 && left >= page
             let count = isWhole ? min(left - left % page, largest) : min(left, page - intoPage)
             try fill(done..<done + count)
-            let piece = unsafe UnsafeRawBufferPointer(rebasing: buffer.bytes[..<count])
             if isWhole, !isRefused {
-                do throws(DiskError) {
-                    try unsafe direct.write(piece.bytes, at: position)
-                } catch {
-                    // A file system may accept the open and refuse the write, as when its device
-                    // needs a larger alignment.
-                    guard error.code == EINVAL || error.code == EOPNOTSUPP else { throw error }
-                    isRefused = true
-                }
+                isRefused = try !write(pages: 0..<count, at: position)
+            } else {
+                let piece = unsafe UnsafeRawBufferPointer(rebasing: buffer.bytes[..<count])
+                try unsafe file.write(piece.bytes, at: position)
             }
-            if !isWhole || isRefused { try unsafe file.write(piece.bytes, at: position) }
             done += count
         }
+    }
+
+    /// Writes whole pages of the buffer, and returns `false` if they had to use the page cache.
+    @discardableResult
+    func write(pages: Range<Int>, at offset: UInt64) throws(DiskError) -> Bool {
+        let piece = unsafe UnsafeRawBufferPointer(rebasing: buffer.bytes[pages])
+        do throws(DiskError) {
+            try unsafe direct.write(piece.bytes, at: offset)
+            return true
+        } catch {
+            // A file system may accept the open and refuse the write, as when its device needs a
+            // larger alignment.
+            guard error.code == EINVAL || error.code == EOPNOTSUPP else { throw error }
+        }
+        try unsafe file.write(piece.bytes, at: offset)
+        return false
     }
 }

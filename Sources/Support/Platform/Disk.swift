@@ -47,6 +47,21 @@ public protocol DiskFile: AnyObject, Sendable {
 }
 
 extension DiskFile {
+    /// Reads `count` bytes, or fewer if the file ends.
+    package func bytes(at offset: UInt64, count: Int) throws(DiskError) -> [UInt8] {
+        var failure: DiskError?
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, length in
+            let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
+            do throws(DiskError) {
+                length = try unsafe read(into: room, at: offset)
+            } catch {
+                failure = error
+            }
+        }
+        if let failure { throw failure }
+        return bytes
+    }
+
     /// Writes one part after the other.
     public func write(
         _ parts: [UnsafeRawBufferPointer], at offset: UInt64
@@ -139,13 +154,7 @@ extension Disk {
         guard length <= UInt64(limit) else {
             throw DiskError(call: "read", path: path, code: DiskError.fileTooLarge)
         }
-        var bytes = [UInt8](repeating: 0, count: Int(length))
-        var count = 0
-        try unsafe bytes.withUnsafeMutableBufferPointer { (buffer) throws(DiskError) in
-            count = try unsafe file.read(into: UnsafeMutableRawBufferPointer(buffer), at: 0)
-        }
-        bytes.removeLast(bytes.count - count)
-        return bytes
+        return try file.bytes(at: 0, count: Int(length))
     }
 
     /// Replaces a small file atomically and durably, preserving its owner and mode.

@@ -19,6 +19,8 @@ struct ServerShardEnvironment: ShardEnvironment {
     private static let quickTimeout = Duration.milliseconds(500)
     /// How long a page may take if there is no other way to get it.
     private static let patientTimeout = Duration.seconds(10)
+    /// The further time for each MiB beyond two, so that a slow link does not look like a late holder.
+    private static let timePerMegabyte = Duration.milliseconds(250)
     private static let lookupTimeout = Duration.seconds(2)
     /// The longest pause that a holder can ask for, which bounds the delay of a cancellation.
     private static let longestPauseMicroseconds: UInt64 = 5_000_000
@@ -41,7 +43,11 @@ struct ServerShardEnvironment: ShardEnvironment {
     func isLocal(_ server: PeerAddress) -> Bool { server.http == address.url }
 
     func fetch(_ fetches: [ShardFetch], isPatient: Bool) -> [ShardReadBatch.Outcome] {
-        let timeout = isPatient ? Self.patientTimeout : Self.quickTimeout
+        let megabytes =
+            fetches.reduce(0) { $0 + $1.read.pageCount * Int($1.read.encoding.pageSize) } >> 20
+        let timeout =
+            (isPatient ? Self.patientTimeout : Self.quickTimeout) + Self.timePerMegabyte
+            * max(0, megabytes - 2)
         let outcomes = AwaitedValues<ShardReadBatch.Outcome>(count: fetches.count)
         let pause = Atomic<UInt64>(0)
         defer {

@@ -82,7 +82,7 @@ package final class ShardService: Sendable {
             places: configuration.directories.enumerated().map {
                 ShardDirectory(
                     number: $0, path: $1.path, diskType: $1.diskType,
-                    disk: store.monitoredDisk(ofDirectory: $0))
+                    disk: store.monitoredDisk(ofDirectory: $0), bulkPolicy: store.bulkPolicy)
             })
         store.setTenant(tenant)
         await inEachDirectory { if store.isInService($0) { tenant.open(directory: $0) } }

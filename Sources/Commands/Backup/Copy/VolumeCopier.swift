@@ -169,7 +169,7 @@ struct VolumeCopier {
         let loss = try copy.finish(at: path, replication: info.replication, ttl: info.ttl)
         let length = try history.disk.open(path, .read).length()
         return VolumeBackup.Content(
-            file: file, length: length, checksum: try VolumeImage.checksum(of: path, 0..<length),
+            file: file, length: length, checksum: try copy.checksum(),
             source: position, damaged: loss.damaged.map(\.description), gapBytes: loss.gapBytes)
     }
 

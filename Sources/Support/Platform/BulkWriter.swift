@@ -1,0 +1,134 @@
+import Glibc
+internal import Synchronization
+
+/// Writes a large file from front to back, past the page cache where possible.
+///
+/// Filling the page cache costs more than all the rest of a copy, and evicts what clients read.
+/// Bytes are in the file only after ``flush()``. After an error, any of them may be missing, so
+/// every later call fails too. Calls block.
+package final class BulkWriter: Sendable {
+    /// Says when and how a writer uses direct I/O.
+    package struct Policy: Sendable {
+        /// The first bytes go through the page cache, so that a small file needs no buffer.
+        package var cachedBytes = 8 << 20
+        /// Whether a write may still be in progress when a call returns, or the writer is dropped.
+        package var writesBehind = true
+        package var geometry = DirectBuffer.Geometry()
+
+        package init() {}
+    }
+
+    /// The unit in which cached bytes are written back, which keeps the final sync short.
+    private static let writebackBytes: UInt64 = 8 << 20
+
+    private let state: Mutex<State>
+
+    /// Creates a writer; without a policy, all bytes go through the page cache.
+    package init(_ file: any DiskFile, _ policy: Policy?) {
+        state = Mutex(State(file: file, policy: policy))
+    }
+
+    /// Whether bytes have bypassed the page cache, so that reading them needs the disk.
+    package var isDirect: Bool { state.withLock { $0.isDirect } }
+
+    /// Takes bytes for any offset; only consecutive ones can be written directly.
+    package func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
+        try unsafe bytes.withUnsafeBytes { bytes throws(DiskError) in
+            try attempt { state throws(DiskError) in try unsafe state.write(bytes, at: offset) }
+        }
+    }
+
+    /// Returns once the file has all bytes; durability still requires a sync.
+    package func flush() throws(DiskError) {
+        try attempt { state throws(DiskError) in
+            try state.flush()
+            state.direct = nil
+        }
+    }
+
+    private func attempt(_ body: (inout State) throws(DiskError) -> Void) throws(DiskError) {
+        let failure = state.withLock { state in
+            do throws(DiskError) {
+                if state.failure == nil { try body(&state) }
+            } catch {
+                state.failure = error
+            }
+            return state.failure
+        }
+        if let failure { throw failure }
+    }
+
+    private struct State: Sendable {
+        let file: any DiskFile
+        var policy: Policy?
+        var direct: DirectWriter?
+        var isDirect = false
+        var failure: DiskError?
+        var cachedBytes = 0
+        /// The bytes of the buffer that belong just before `end`; the other half may be in use.
+        var staged = 0..<0
+        var end: UInt64 = 0
+        var pending: BackgroundCall<Void>?
+
+        mutating func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(DiskError) {
+            if offset != end { try flush() }
+            end = offset
+            openDirectIfDue()
+            guard let direct else { return try unsafe writeCached(bytes) }
+            let (page, half) = (direct.buffer.geometry.pageBytes, direct.buffer.geometry.halfBytes)
+            var done = 0
+            if staged.isEmpty, case let inner = Int(end % UInt64(page)), inner > 0 {
+                done = min(page - inner, bytes.count)
+                try unsafe writeCached(.init(rebasing: bytes[..<done]))
+            }
+            while done < bytes.count {
+                let count = min(half - staged.count, bytes.count - done)
+                unsafe UnsafeMutableRawBufferPointer(
+                    rebasing: direct.buffer.bytes[staged.upperBound...]
+                ).copyMemory(from: .init(rebasing: bytes[done..<done + count]))
+                staged = staged.lowerBound..<staged.upperBound + count
+                (done, end) = (done + count, end + UInt64(count))
+                if staged.count == half { try writeStaged(through: direct) }
+            }
+        }
+
+        mutating func flush() throws(DiskError) {
+            try pending.take()?.wait()
+            let rest = exchange(&staged, with: 0..<0)
+            guard let buffer = direct?.buffer, !rest.isEmpty else { return }
+            let bytes = unsafe UnsafeRawBufferPointer(rebasing: buffer.bytes[rest])
+            try unsafe file.write(bytes.bytes, at: end - UInt64(rest.count))
+        }
+
+        private mutating func openDirectIfDue() {
+            guard direct == nil, let policy, cachedBytes >= policy.cachedBytes else { return }
+            direct = DirectBuffer(policy.geometry).flatMap { DirectWriter(file, through: $0) }
+            if direct == nil { self.policy = nil } else { isDirect = true }
+            // A caller that flushes often would pay for a new buffer each time.
+            cachedBytes = 0
+        }
+
+        private mutating func writeStaged(through direct: DirectWriter) throws(DiskError) {
+            try pending.take()?.wait()
+            let (range, offset) = (staged, end - UInt64(staged.count))
+            staged = range.lowerBound == 0 ? range.upperBound..<range.upperBound : 0..<0
+            // A simulated file has no descriptor, and its run must not depend on threads.
+            guard policy?.writesBehind == true, file.systemDescriptor != nil else {
+                try direct.write(pages: range, at: offset)
+                return
+            }
+            pending = BackgroundCall(name: "write-behind") { () throws(DiskError) in
+                try direct.write(pages: range, at: offset)
+            }
+        }
+
+        private mutating func writeCached(_ bytes: UnsafeRawBufferPointer) throws(DiskError) {
+            try unsafe file.write(bytes.bytes, at: end)
+            let unit = BulkWriter.writebackBytes
+            let (first, last) = (end / unit, (end + UInt64(bytes.count)) / unit)
+            if last > first { file.startWriteback(at: first * unit, length: (last - first) * unit) }
+            cachedBytes += bytes.count
+            end += UInt64(bytes.count)
+        }
+    }
+}
