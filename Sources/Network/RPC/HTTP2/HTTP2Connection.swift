@@ -31,7 +31,8 @@ class HTTP2Connection: HTTP2Session, ConnectionEvents {
         self.silence = silence
         secondBegan = connection.loop.now
         super.init(isServer: isServer)
-        ticking = connection.loop.every(silence.interval) { [weak self] in self?.tick() }
+        // A weak reference would slow every retain of this object, and closing cancels the timer.
+        ticking = connection.loop.every(silence.interval) { self.tick() }
     }
 
     var loop: Loop { connection.loop }
