@@ -65,6 +65,8 @@ struct Heartbeat: Sendable {
     var largestKey: NeedleKey = 0
     /// The full list of volumes; `nil` in a delta.
     var volumes: [VolumeInfo]?
+    /// Whether the server sent its previous list again, except for ``changed``.
+    var repeatsList = false
     /// Volumes that appeared or changed, reported in a short form that has no sizes.
     var added: [VolumeInfo] = []
     /// Volumes that appeared or changed, reported in full, including their sizes.

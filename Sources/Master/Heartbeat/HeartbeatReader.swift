@@ -1,5 +1,6 @@
 import Model
 internal import PeerCalls
+import RPC
 import ReplicaControl
 import WireMessages
 
@@ -9,6 +10,31 @@ import WireMessages
 /// messages may omit it.
 struct HeartbeatReader {
     private(set) var server: ServerIdentity?
+    private var list = RepeatedList()
+    private var listRevision: UInt64?
+    /// Whether the last decoded message has lost the entries that its list repeats.
+    private var isExcerpt = false
+
+    /// Decodes a message for ``read(_:)``; `revision` is ``Topology/listRevision(of:)``.
+    mutating func decode(_ encoded: EncodedMessage<MasterPb_Heartbeat>, revision: UInt64?)
+        throws(RPCError) -> MasterPb_Heartbeat
+    {
+        if revision == nil || revision != listRevision { list = RepeatedList() }
+        // A server that is not connected yet begins with revision 0.
+        (listRevision, isExcerpt) = (revision ?? 0, false)
+        let excerpt =
+            encoded.byteCount > IntakeQueue.shortBytes ? list.excerpt(of: encoded.bytes) : nil
+        if let excerpt, !excerpt.isWhole {
+            var short = encoded
+            short.bytes = excerpt.bytes
+            let message = try short.decode()
+            isExcerpt = list.update(excerpt, message)
+            if isExcerpt { return message }
+        }
+        let message = try encoded.decode()
+        list.remember(excerpt, message)
+        return message
+    }
 
     /// Returns whether a message describes the server in full, rather than only what has changed.
     static func isFull(_ message: MasterPb_Heartbeat) -> Bool {
@@ -48,6 +74,9 @@ struct HeartbeatReader {
         }
         heartbeat.added = message.newVolumes.map { VolumeInfo($0) }
         heartbeat.changed = message.changedVolumes.map { VolumeInfo($0) }
+        if isExcerpt {
+            (heartbeat.changed, heartbeat.repeatsList) = (heartbeat.volumes.take() ?? [], true)
+        }
         // Within one message, an addition overrides a removal of the same volume.
         let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
         heartbeat.removed = message.deletedVolumes.map(\.id).filter { !added.contains($0) }
@@ -73,8 +102,11 @@ struct HeartbeatReader {
             message.level, message.isStopping
         )
         (heartbeat.statuses, heartbeat.absences) = (message.replicaStatuses, message.volumeAbsences)
-        heartbeat.markedReadOnly = Set(
-            [message.volumes, message.changedVolumes].joined().filter(\.isMarkedReadOnly).map(\.id))
+        for list in [message.volumes, message.changedVolumes] {
+            for index in list.indices where list[index].isMarkedReadOnly {
+                heartbeat.markedReadOnly.insert(list[index].id)
+            }
+        }
         if message.hasReplicaDigest { heartbeat.digest = message.replicaDigest }
         // Treat volumes that are being opened as absent, unless the server sent a checksum of its
         // state (`digest`). In that case it has listed them in `absences` itself, and an added

@@ -128,8 +128,12 @@ extension MasterRPC {
             func apply(asksRivals: Bool) async throws -> Applied {
                 let server = hasResponded ? reader.server?.id : nil
                 func run() async throws -> Applied {
-                    try await self.apply(
-                        try encoded.decode(), &reader, connection, context, asksRivals: asksRivals,
+                    let revision = core.shared.withLock { shared in
+                        server.flatMap { shared.topology.listRevision(of: $0) }
+                    }
+                    let message = try reader.decode(encoded, revision: revision)
+                    return try await self.apply(
+                        message, &reader, connection, context, asksRivals: asksRivals,
                         greet)
                 }
                 return encoded.byteCount <= IntakeQueue.shortBytes

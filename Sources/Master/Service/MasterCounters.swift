@@ -13,9 +13,10 @@ package struct MasterCounters: Sendable {
 
     func count(_ heartbeat: Heartbeat, isNew: Bool) {
         let kinds = [
-            ("total", true), ("dataNode", isNew), ("Volumes", heartbeat.volumes != nil),
+            ("total", true), ("dataNode", isNew),
+            ("Volumes", heartbeat.volumes != nil || heartbeat.repeatsList),
             ("newVolumes", !heartbeat.added.isEmpty),
-            ("changedVolumes", !heartbeat.changed.isEmpty),
+            ("changedVolumes", !heartbeat.changed.isEmpty && !heartbeat.repeatsList),
             ("deletedVolumes", !heartbeat.removed.isEmpty),
         ]
         for (kind, applies) in kinds where applies { heartbeats.add(kind) }

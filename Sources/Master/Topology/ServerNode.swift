@@ -65,6 +65,8 @@ package struct ServerNode: ProtocolPeer {
     /// The total size of the replicas' own files, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
     package private(set) var volumes = ServerReplicas()
+    /// How often the leader itself has changed one of ``volumes``.
+    private(set) var editCount: UInt64 = 0
     package internal(set) var shards = ShardTotals()
     package internal(set) var unconvertedShards = UnconvertedShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
@@ -416,6 +418,7 @@ package struct ServerNode: ProtocolPeer {
     mutating func withReplica(of id: VolumeID, _ body: (inout ReportedReplica) -> Void) {
         guard var replica = volumes[id] else { return }
         body(&replica)
+        editCount += 1
         store(replica)
     }
 

@@ -123,6 +123,8 @@ package struct Topology {
     mutating func take(_ heartbeat: Heartbeat, from link: ServerLink) throws(HeartbeatRefusal) {
         let known = serverKey(heartbeat.server.id).flatMap(servers.index(forKey:))
         let isFirst = known.map { servers.values[$0].link.connection } != link.connection
+        // The list that the heartbeat repeats was dropped with its server.
+        if isFirst, heartbeat.repeatsList { throw .replaced(server: heartbeat.server.url) }
         switch heartbeat.part {
         case .whole:
             try Topology.checkBounds(heartbeat)
@@ -267,6 +269,14 @@ package struct Topology {
         serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].digest }
     }
 
+    /// Returns a number that changes whenever a repeated volume list would change something.
+    ///
+    /// It is `nil` if any list may: the server is unknown, or a volume's id awaits acceptance.
+    func listRevision(of id: String) -> UInt64? {
+        guard unacceptedVolumes.isEmpty else { return nil }
+        return serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].editCount }
+    }
+
     /// Mutates a server in place; the caller must refresh the affected volumes.
     mutating func withServer(_ key: ServerKey, _ body: (inout ServerNode) -> Void) {
         guard let index = servers.index(forKey: key) else { return }
@@ -380,9 +390,12 @@ extension Topology: ClusterMap {
         guard let keys = replicaServers[id], !isEmptyBesideShards(id) else { return [] }
         var replicas: [ObservedReplica] = []
         replicas.reserveCapacity(keys.count)
+        // The subscript of the array would copy the server.
+        let all = servers.values
+        let nodes = all.span
         for key in keys {
             guard let index = servers.index(forKey: key),
-                let replica = servers.values[index].replica(of: id)
+                let replica = nodes[index].replica(of: id)
             else { continue }
             replicas.append(replica)
         }

@@ -42,8 +42,8 @@ public struct RPCAsyncSequence<Element: WireMessage>: AsyncSequence, Sendable {
 
 /// A received message that is not decoded yet, and so uses much less memory.
 package struct EncodedMessage<Element: WireMessage>: Sendable {
-    fileprivate let bytes: [UInt8]
-    fileprivate let limit: FieldLimit?
+    package var bytes: [UInt8]
+    let limit: FieldLimit?
 
     package var byteCount: Int { bytes.count }
 

@@ -280,6 +280,20 @@ public struct WireReader {
         return key
     }
 
+    /// Returns a message's bytes without the occurrences of a nested field for which `drops` is true.
+    package static func removing(
+        field wanted: Int, from bytes: [UInt8], where drops: (ArraySlice<UInt8>) -> Bool
+    ) throws(WireError) -> [UInt8] {
+        var (reader, kept) = (WireReader(bytes), [UInt8]())
+        while let field = try reader.nextField() {
+            let (start, isNested) = (reader.fieldStart, reader.kind == .bytes)
+            try reader.skipField()
+            let whole = bytes[start..<reader.place]
+            if !(field == wanted && isNested && drops(whole)) { kept += whole }
+        }
+        return kept
+    }
+
     private mutating func skipField() throws(WireError) {
         isUnread = false
         try skip(kind)

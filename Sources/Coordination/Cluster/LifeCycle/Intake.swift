@@ -35,18 +35,22 @@ package struct Intake {
     package private(set) var demand = 0.0
 
     /// Judges a volume by its size alone.
-    package init(_ set: ReplicaSet, in map: some ClusterMap) {
+    package init(_ set: ReplicaSet, in map: borrowing some ClusterMap) {
         size = set.members.reduce(0) { max($0, $1.info.size) }
-        sizeLimit = set.members.reduce(map.volumeSizeLimit) { limit, member in
-            min(
-                limit,
-                map.preferredVolumeSize(on: member.server.key, diskType: member.diskType) ?? .max)
+        var limit = map.volumeSizeLimit
+        for member in set.members {
+            let preferred = map.preferredVolumeSize(
+                on: member.server.key, diskType: member.diskType)
+            limit = min(limit, preferred ?? .max)
         }
+        sizeLimit = limit
         closure = isFull ? .full : nil
     }
 
     /// Judges a volume at the Unix second `now`; `history` is that of all its replicas together.
-    package init(_ set: ReplicaSet, in map: some ClusterMap, history: ReplicaHistory, now: UInt64) {
+    package init(
+        _ set: ReplicaSet, in map: borrowing some ClusterMap, history: ReplicaHistory, now: UInt64
+    ) {
         self.init(set, in: map)
         let files = set.members.reduce(0) { max($0, $1.info.fileCount) }
         guard files > 0 else { return }

@@ -43,16 +43,16 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     private(set) var diskType: String
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
-    package init?(_ id: VolumeID, in map: some ClusterMap) {
+    package init?(_ id: VolumeID, in map: borrowing some ClusterMap) {
         let (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
         var observed = map.replicas(of: id)
         if !isCatalogEnabled { observed = observed.map { $0.replacing(status: nil) } }
-        let stored = map.catalog[id]
-        guard var row = stored ?? ReplicaSet.firstRow(observed, map.legacyMembership, authority)
+        let (stored, legacy) = (map.catalog[id], map.legacyMembership)
+        guard var row = stored ?? ReplicaSet.firstRow(observed, legacy, authority)
         else {
             return nil
         }
-        ReplicaSet.admit(observed, to: &row, map.legacyMembership)
+        ReplicaSet.admit(observed, to: &row, legacy)
         var replicas = observed.map {
             Replica(
                 directory: $0.directory, role: row[$0.directory], observed: $0, server: $0.server)
@@ -62,10 +62,12 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             && !observed.contains(where: { $0.directory == listed.directory })
         {
             let server = map.server(holding: listed.directory)
+            let absence: Absence? =
+                if let server { map.absence(of: id, on: server.key) } else { nil }
             replicas.append(
                 Replica(
                     directory: listed.directory, role: listed.role, server: server,
-                    absence: server.flatMap { map.absence(of: id, on: $0.key) }))
+                    absence: absence))
         }
         (self.row, diskType) = (row, row.diskType)
         self.isCatalogEnabled = isCatalogEnabled

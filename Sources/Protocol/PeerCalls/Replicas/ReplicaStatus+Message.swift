@@ -75,8 +75,10 @@ extension MasterPb_Heartbeat {
     /// The replica statuses from the heartbeat's full volume list and its list of changed volumes.
     package var replicaStatuses: [VolumeID: ReplicaStatus] {
         var statuses: [VolumeID: ReplicaStatus] = [:]
-        for volume in [volumes, changedVolumes].joined() where volume.hasReplicaStatus {
-            statuses[volume.id] = ReplicaStatus(volume.replicaStatus)
+        for list in [volumes, changedVolumes] {
+            for index in list.indices where list[index].hasReplicaStatus {
+                statuses[list[index].id] = ReplicaStatus(list[index].replicaStatus)
+            }
         }
         return statuses
     }
