@@ -128,6 +128,10 @@ struct HeartbeatComposer {
         message.peerFailures = report.peerFailures
         (message.keyMarks, message.readKeyMarks) = (report.keyHashes.write, report.keyHashes.read)
         message.savedRecords = report.savedRecords
+        if let counts = report.requests {
+            (message.requestCount, message.errorCount) = (counts.requests, counts.errors)
+            message.latencyCounts = counts.latencies
+        }
         message.isReloadFailing = report.hasFailedReload
         (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
         message.isClockIndependent = sentClock.isIndependent

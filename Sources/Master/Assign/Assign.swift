@@ -56,6 +56,8 @@ enum AssignAttempt {
 enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     /// No server has room for another volume.
     case noFreeSlots(LayoutKey, why: String)
+    /// No server has room now, for a reason that a ``PassingShortage`` has found.
+    case unavailable(LayoutKey, why: String)
     /// Volume creation is in progress, or has failed.
     case growing(LayoutKey, why: String?)
     /// The cluster has too few servers, racks or data centers for the replication.
@@ -79,6 +81,8 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
         case .growing(let layout, let why):
             "no writable volumes for \(layout), volume growth in progress"
                 + (why.map { "; the last attempt failed: \($0)" } ?? "")
+        case .unavailable(let layout, let why):
+            "no writable volumes for \(layout) at the moment: \(why)"
         case .impossible(let layout, let why): "no writable volumes for \(layout): \(why)"
         case .warmingUp: "master is \(LegacyError.warmingUp), topology is still loading"
         case .overQuota(let collection, let bytes, let quota):
@@ -94,7 +98,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     /// Whether the refusal comes from a lack of volumes, and not from the state of the leader.
     fileprivate var isLackOfVolumes: Bool {
         switch self {
-        case .noFreeSlots, .growing, .impossible: true
+        case .noFreeSlots, .unavailable, .growing, .impossible: true
         case .warmingUp, .overQuota, .overloaded, .notLeader, .log: false
         }
     }
@@ -310,6 +314,10 @@ extension MasterCore {
                         throw error
                     }
                     (waits, firstRefusal) = (0, firstRefusal ?? error)
+                    // The client should wait if any of the disk types will have room again.
+                    if case (.noFreeSlots?, .unavailable) = (firstRefusal, error) {
+                        firstRefusal = error
+                    }
                     let hasFallback = shared.withLock {
                         fallbacks.takeNext(for: &request, after: layout, in: &$0.topology)
                     }

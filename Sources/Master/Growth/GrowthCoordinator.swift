@@ -155,6 +155,9 @@ final class GrowthCoordinator: Sendable {
         if let joined { return joined }
         if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
         if state.topology.free(plan.layout.diskType) == 0 {
+            if let cause = PassingShortage(topology: state.topology, layout: plan.layout).cause {
+                return .refuse(.unavailable(plan.layout, why: cause))
+            }
             return .refuse(.noFreeSlots(plan.layout, why: state.whyFull(plan.layout.diskType)))
         }
         growths.withLock {

@@ -39,6 +39,9 @@ struct MasterHandler: RequestHandler {
         if core.configuration.disableHTTP, !route.isAlwaysOn {
             return Reply.notFound.send(request, exchange)
         }
+        if route == .delete || route == .collectionDelete, request.isProbe {
+            return Reply.methodNotAllowed("GET, POST, DELETE").send(request, exchange)
+        }
         guard route == .assign, MasterHandler.isSmallForm(request) else {
             return respond(route, request, exchange)
         }
@@ -195,26 +198,30 @@ struct MasterHandler: RequestHandler {
         }
         withParameters(request, exchange) { parameters in
             let assignRequest: AssignRequest
+            let limits: UploadLimits?
             do throws(ParameterError) {
                 assignRequest = try parameters.assignRequest(core.configuration)
+                limits = try UploadLimits(
+                    parameters, count: assignRequest.count, keys: core.policy.writeTokens)
             } catch {
                 return Reply.error(406, error.description, pretty: parameters.isPretty)
                     .send(request, exchange)
             }
-            assign(assignRequest, pretty: parameters.isPretty, request, exchange)
+            assign(assignRequest, limits: limits, pretty: parameters.isPretty, request, exchange)
         }
     }
 
     private func assign(
-        _ assignRequest: AssignRequest, pretty: Bool, _ request: HTTPRequest, _ exchange: Exchange
+        _ assignRequest: AssignRequest, limits: UploadLimits? = nil, pretty: Bool,
+        _ request: HTTPRequest, _ exchange: Exchange
     ) {
         if let assigned = core.assignNow(assignRequest) {
-            return send(assigned, pretty: pretty, request, exchange)
+            return send(assigned, limits, pretty: pretty, request, exchange)
         }
         Task {
             do throws(AssignRefusal) {
                 let assigned = try await core.assign(assignRequest)
-                exchange.loop.execute { send(assigned, pretty: pretty, request, exchange) }
+                exchange.loop.execute { send(assigned, limits, pretty: pretty, request, exchange) }
             } catch {
                 if case .notLeader = error, !request.hasBody {
                     return exchange.loop.execute { forward(.assign, request, exchange) }
@@ -225,9 +232,14 @@ struct MasterHandler: RequestHandler {
     }
 
     private func send(
-        _ assigned: Assigned, pretty: Bool, _ request: HTTPRequest, _ exchange: Exchange
+        _ assigned: Assigned, _ limits: UploadLimits?, pretty: Bool, _ request: HTTPRequest,
+        _ exchange: Exchange
     ) {
-        let token = core.policy.writeTokens.sign(assigned.fid.description)
+        let keys = core.policy.writeTokens
+        let token =
+            if let limits { keys.sign(uploadOf: assigned.fid.description, limits) } else {
+                keys.sign(assigned.fid.description)
+            }
         guard !pretty, request.method != .head, token == nil else {
             var reply = Reply.json(pretty: pretty) {
                 $0.object {
@@ -235,6 +247,7 @@ struct MasterHandler: RequestHandler {
                     $0.field("url", assigned.target.url)
                     $0.field("publicUrl", assigned.target.publicURL)
                     $0.field("count", assigned.count)
+                    if limits != nil { $0.field("uploadOnly", true) }
                 }
             }
             reply.token = token
@@ -278,7 +291,8 @@ extension Reply {
         var reply = Reply.error(503, refusal.description, pretty: pretty)
         switch refusal {
         case .noFreeSlots: reply.status = 406
-        case .growing, .overloaded, .log(.overloaded), .notLeader: reply.retryAfter = 1
+        case .growing, .unavailable, .overloaded, .log(.overloaded), .notLeader:
+            reply.retryAfter = 1
         case .impossible:
             // The status invites a retry, because the missing servers may be starting.
             reply = Refusal(503, refusal.description, cause: .refused).reply(pretty: pretty)

@@ -14,6 +14,7 @@ private struct UploadResponse: Decodable {
     var size: UInt64?
     var eTag: String?
     var error: String?
+    var ignoredFields, ignoredFiles: [String]?
 
     init(_ response: ClientResponse) {
         let body = Data(response.body.readableBytesView)
@@ -120,7 +121,9 @@ extension MasterHandler {
             case .upstream(let error):
                 EventCounter.uploadErrors.add("0")
                 var reply = Reply.error(500, error.volumeServerMessage, pretty: pretty)
-                if error.isOverload { (reply.status, reply.retryAfter) = (503, 1) }
+                if error.isOverload || error.isBeforeSending {
+                    (reply.status, reply.retryAfter) = (503, 1)
+                }
                 reply.send(request, exchange)
             case .clientBody(.tooLarge):
                 self.tooLarge(pretty).send(request, exchange)
@@ -181,6 +184,7 @@ extension MasterHandler {
         let upload = UploadResponse(response)
         guard (200..<300).contains(response.status) else {
             let text = upload.error ?? "the volume server returned status \(response.status)"
+            if response.status == 503 { return Refusal(503, text).reply(pretty: pretty) }
             return .error((400..<500).contains(response.status) ? 400 : 500, text, pretty: pretty)
         }
         return .json(201, pretty: pretty) {
@@ -190,6 +194,8 @@ extension MasterHandler {
                 $0.field("fileName", upload.name ?? (isRaw ? "submit" : ""))
                 $0.field("fileUrl", "\(publicURL)/\(fid)")
                 $0.field("size", upload.size ?? 0)
+                $0.field("ignoredFields", unlessEmpty: upload.ignoredFields ?? [])
+                $0.field("ignoredFiles", unlessEmpty: upload.ignoredFiles ?? [])
             }
         }
     }

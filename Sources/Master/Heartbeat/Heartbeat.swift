@@ -106,6 +106,8 @@ struct Heartbeat: Sendable {
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
     var clock: ClockStatus?
+    /// The requests since the stream's previous heartbeat.
+    var requests: RequestCounts?
     var savedRecords: [String: VolumeID]?
     /// The id of the cluster that the server belongs to; empty if not reported.
     var topologyID = ""

@@ -62,6 +62,7 @@ extension MasterCore {
                 shared.stateVersion += 1
             }
             shared.foreignClusterRefusal = nil
+            if let requests = heartbeat.requests { shared.history.add(requests) }
             return shared.topology.digest(of: heartbeat.server.id)
         }
         // A mismatch after a full list is ignored, because resending the list would not fix it.

@@ -10,6 +10,7 @@ import WireMessages
 /// messages may omit it.
 struct HeartbeatReader {
     private(set) var server: ServerIdentity?
+    private var requestTotals: RequestCounts?
     private var list = RepeatedList()
     private var listRevision: UInt64?
     /// Whether the last decoded message has lost the entries that its list repeats.
@@ -118,6 +119,12 @@ struct HeartbeatReader {
         if isFull {
             heartbeat.held = Set(message.heldVolumes)
             heartbeat.closed = Set(message.closedDirectories)
+        }
+        if !message.latencyCounts.isEmpty {
+            let totals = RequestCounts(
+                requests: message.requestCount, errors: message.errorCount,
+                latencies: message.latencyCounts)
+            heartbeat.requests = exchange(&requestTotals, with: totals).map(totals.since)
         }
         heartbeat.paths = message.directoryPaths
         heartbeat.topologyID = message.topologyID

@@ -23,6 +23,7 @@ package struct LeaderView {
     /// The notes about what outside tools have paused.
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
+    package let history: ClusterHistory
 
     /// Returns `nil` unless this master is the leader.
     init?(_ shared: MasterShared, keyHashes: KeyHashes) {
@@ -31,6 +32,7 @@ package struct LeaderView {
         topology = shared.topology
         scheduler = leader.scheduler
         unplacedUploads = leader.unplacedUploads
+        history = shared.history
         conditions = shared.conditions
         pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal

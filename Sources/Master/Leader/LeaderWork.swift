@@ -75,6 +75,8 @@ extension MasterCore {
         let (wanting, isLate) = shared.withLock { shared in
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
             shared.topology.endFallbacks()
+            let disks = ClusterHistory.disks(in: shared.topology)
+            shared.history.sample(disks, at: now)
             return (shared.layoutsToGrow(now: now), isLate)
         }
         if isLate {

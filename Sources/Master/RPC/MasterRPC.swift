@@ -390,7 +390,7 @@ extension RPCError {
         case .log(.overloaded): self.init(code: .resourceExhausted, message: "\(refusal)")
         // SeaweedFS's clients would retry a full quota for 30 s if it were `resourceExhausted`.
         case .noFreeSlots, .overQuota, .log: self.init(code: .unknown, message: "\(refusal)")
-        case .growing, .impossible, .overloaded:
+        case .growing, .unavailable, .impossible, .overloaded:
             self.init(code: .resourceExhausted, message: "\(refusal)")
         case .warmingUp: self.init(code: .unavailable, message: "\(refusal)")
         case .notLeader(let cause):

@@ -83,6 +83,10 @@ public struct MasterConfiguration: Sendable {
     public var disableHTTP = false
     /// The log of HTTP requests, if there is one.
     public var accessLog: AccessLog?
+    /// The proxies that may name the client of an HTTP request.
+    public var proxies = TrustedProxies()
+    /// The time for which an HTTP connection may be idle.
+    public var idleSeconds = Limits().idleSeconds
     /// The maximum file size in bytes for `/submit`; `nil` leaves the limit to the volume servers.
     public var fileSizeLimit: UInt64?
     /// The value of the `Version` field in responses.

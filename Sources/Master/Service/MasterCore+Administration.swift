@@ -82,6 +82,11 @@ extension MasterCore {
         shared.withLock { $0.shortage(for: replicas, diskType) }
     }
 
+    /// Returns whether a layout may get room without an operator, as when a server restarts.
+    package func isShortagePassing(in layout: LayoutKey) -> Bool {
+        shared.withLock { PassingShortage(topology: $0.topology, layout: layout).cause != nil }
+    }
+
     // MARK: Operations
 
     package func requestBalance() {

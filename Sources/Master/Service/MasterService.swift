@@ -76,15 +76,17 @@ public final class MasterService: Sendable {
         let clients = MasterClients(loops: loops)
         var server: HTTPServer?
         do {
+            var limits = MasterHandler.limits
+            limits.idleSeconds = configuration.idleSeconds
             let bound = try await HTTPServer.start(
                 host: configuration.host, port: configuration.port, loops: loops,
-                limits: MasterHandler.limits, logger: logger,
+                limits: limits, logger: logger,
                 takeover: Takeover(
                     magic: RaftPreface.magic, tls: (.masterRaft, RaftPreface.tlsRefusal)
                 ) {
                     node.accept($0, firstBytes: $1)
                 }, tls: .masterHTTP, identity: core.masters.identity,
-                accessLog: configuration.accessLog,
+                accessLog: configuration.accessLog, proxies: configuration.proxies,
                 handler: MasterHandler(core: core, clients: clients, admin: admin))
             server = bound
             let remote = try await startRemote(core, bound.port)

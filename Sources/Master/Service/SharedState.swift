@@ -34,6 +34,8 @@ struct MasterShared {
     var implausibleVolumes: Set<VolumeID> = []
     /// The pauses outlive a term, because the tools do not repeat them for a re-elected leader.
     var toolPauses = ToolPauses()
+    /// The history outlives a term too, and has gaps where another master led.
+    var history = ClusterHistory()
     var watchers = Watchers()
     /// Whether a task is scheduled to announce changed lists of filers (``LockRing``).
     var isRingScheduled = false

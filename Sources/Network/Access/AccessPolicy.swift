@@ -14,6 +14,8 @@ public struct AccessPolicy: Sendable {
     public var readTokens = TokenKeys()
     /// Whether a volume server shows its status page even when writes need tokens.
     public var showsPage = false
+    /// Whether a token with ``UploadLimits`` is valid from outside the white list.
+    package var takesPublicUploads = false
     private let whiteList: NetworkList
 
     /// Creates a policy that admits the given networks, or this machine if the list is empty.

@@ -27,6 +27,8 @@ public struct TokenKeys: Sendable {
     private let lifetime: Int
     /// Whether requests without a valid token are refused.
     public let isRequired: Bool
+    /// Whether a file's token stays the same for half of its lifetime, so that its URL can be cached.
+    package var isCacheable = false
 
     /// Creates an empty key set, which neither issues nor requires tokens.
     public init() {
@@ -72,16 +74,38 @@ public struct TokenKeys: Sendable {
         _ fileID: @autoclosure () -> String, for bearer: Bearer = .client,
         now: @autoclosure () -> Double = now
     ) -> String? {
+        guard hasKey else { return nil }
+        let more = bearer == .server ? #","weed_server":true"# : ""
+        return sign(fileID(), as: "fid", for: bearer, adding: more, now: now())
+    }
+
+    /// Returns a token that allows only the upload of a new file.
+    ///
+    /// It has no `fid` claim, so a server that does not know the limits refuses it.
+    package func sign(uploadOf fileID: String, _ limits: UploadLimits, now: Double = now) -> String?
+    {
+        var more = limits.maxBytes.map { #","weed_max_bytes":\#($0)"# } ?? ""
+        if let types = limits.types {
+            precondition(types.allSatisfy(UploadLimits.isPattern), "a type would need escaping")
+            more += #","weed_types":[\#(types.map { "\"\($0)\"" }.joined(separator: ","))]"#
+        }
+        return sign(fileID, as: "weed_upload", for: .client, adding: more, now: now)
+    }
+
+    private func sign(
+        _ fileID: String, as claim: String, for bearer: Bearer, adding more: String, now: Double
+    ) -> String? {
         guard let key = keys.first else { return nil }
-        let subject = Self.subject(of: fileID())
+        let subject = Self.subject(of: fileID)
         let halves = subject.split(separator: ",", omittingEmptySubsequences: false)
         guard halves.count == 2, halves.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }),
             subject.utf8.count <= 64
         else { return nil }
-        var claims = #"{"fid":"\#(subject)""#
+        var claims = #"{"\#(claim)":"\#(subject)""#
         let seconds = bearer == .server ? Self.serverLifetime : min(lifetime, Int(Int32.max))
-        if seconds > 0 { claims += #","exp":\#(Int(now()) + seconds)"# }
-        if bearer == .server { claims += #","weed_server":true"# }
+        let step = isCacheable && bearer == .client ? max(1, seconds / 2) : 1
+        if seconds > 0 { claims += #","exp":\#(Int(now) / step * step + seconds)"# }
+        claims += more
         let signed = "\(Self.header).\(Base64.encodeURL(Array((claims + "}").utf8)))"
         let signature = HashFunction.sha256.code(for: Array(signed.utf8), key: key)
         return "\(signed).\(Base64.encodeURL(signature))"
@@ -91,14 +115,30 @@ public struct TokenKeys: Sendable {
     public func verify(
         _ token: String?, for fileID: String, now: Double = now
     ) throws(TokenError) -> Bearer {
+        let (bearer, limits) = try verify(token, forUploadOf: fileID, now: now)
+        guard limits == nil else { throw .uploadOnly }
+        return bearer
+    }
+
+    /// Like ``verify(_:for:now:)``, but also accepts a token with limits, which the caller enforces.
+    package func verify(
+        _ token: String?, forUploadOf fileID: String, now: Double = now
+    ) throws(TokenError) -> (bearer: Bearer, limits: UploadLimits?) {
         guard let token, !token.isEmpty else { throw .missing }
         let claims = try authenticate(token)
         if let expiry = claims.exp, now >= expiry { throw .expired(seconds: now - expiry) }
         if let start = claims.nbf, now < start { throw .early(seconds: start - now) }
-        guard claims.fid?.utf8.elementsEqual(Self.subject(of: fileID).utf8) == true else {
+        guard
+            (claims.upload ?? claims.fid)?.utf8.elementsEqual(Self.subject(of: fileID).utf8) == true
+        else {
             throw .otherFile
         }
-        return claims.isServer == true ? .server : .client
+        guard claims.upload != nil || claims.maxBytes != nil || claims.types != nil else {
+            return (claims.isServer == true ? .server : .client, nil)
+        }
+        // Other tokens also cover `<fid>_1` and so on, which are further files.
+        guard !fileID.utf8.contains(UInt8(ascii: "_")) else { throw .otherFile }
+        return (.client, UploadLimits(maxBytes: claims.maxBytes, types: claims.types))
     }
 
     /// Verifies a token's signature and returns its claims; no JSON is parsed before verification.
@@ -145,10 +185,16 @@ public struct TokenKeys: Sendable {
         var exp: Double?
         var nbf: Double?
         var isServer: Bool?
+        var upload: String?
+        var maxBytes: UInt64?
+        var types: [String]?
 
         enum CodingKeys: String, CodingKey {
             case fid, exp, nbf
             case isServer = "weed_server"
+            case upload = "weed_upload"
+            case maxBytes = "weed_max_bytes"
+            case types = "weed_types"
         }
     }
 }
@@ -161,7 +207,7 @@ extension TokenKeys: CustomReflectable {
 
 /// Why a token is refused.
 public enum TokenError: Error, Sendable, Equatable, CustomStringConvertible {
-    case missing, malformed, algorithm, signature, otherFile
+    case missing, malformed, algorithm, signature, otherFile, uploadOnly
     case expired(seconds: Double)
     case early(seconds: Double)
 
@@ -176,6 +222,7 @@ public enum TokenError: Error, Sendable, Equatable, CustomStringConvertible {
         case .algorithm: "the token is not signed with HS256, HS384 or HS512"
         case .signature: "the token is signed with another key; writes and reads have their own"
         case .otherFile: "the token is for another file"
+        case .uploadOnly: "the token allows only the upload of a new file"
         case .expired(let seconds):
             "the token expired \(whole(seconds)) s ago: get a new one, raise "
                 + "expires_after_seconds, or check the clocks"

@@ -32,7 +32,7 @@ package final class ProxyRequest {
     /// server.
     package static let localHeaders: Set<String> = [
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
-        "upgrade", "host", "content-length", "expect", "date", "server",
+        "upgrade", "host", "content-length", "expect", "date", "server", "x-forwarded-for",
         "\(IdentityHeader.expected)",
         "\(IdentityHeader.accepted)", "\(IdentityHeader.refused)",
     ]

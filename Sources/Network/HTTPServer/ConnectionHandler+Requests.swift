@@ -53,6 +53,7 @@ extension ConnectionHandler {
 
     private func begin(_ request: HTTPRequest) {
         startExchange()
+        if isFromProxy { identifyClient(of: request) }
         if shared.recorder != nil { startLogging(request) }
         let layout = request.layout
         isHead = layout.method == .head
@@ -121,7 +122,10 @@ extension ConnectionHandler {
         subject = 0
         isHead = false
         method = .other
-        if shared.counter != nil { began = Stopwatch() }
+        if shared.counter != nil || shared.unmetered.requests % RequestMeter.sampling == 0 {
+            began = Stopwatch()
+        }
+        shared.unmetered.requests &+= 1
         isHTTP10 = false
         keepAlive = false
         clientRequestID = nil
@@ -138,6 +142,7 @@ extension ConnectionHandler {
     /// Rejects an invalid head and closes the connection, because the request boundary is unknown.
     func refuse(_ error: HeadError) {
         startExchange()
+        if isFromProxy { identifyClient(of: nil) }
         if shared.recorder != nil { startLogging(nil) }
         mustLinger = true
         respond(requestID, error.status, .bytes(ByteBuffer(bytes: jsonError(error.description)))) {

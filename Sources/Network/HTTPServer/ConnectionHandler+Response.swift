@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Platform
 internal import Sockets
 
 /// Writes responses: the head (status line and headers), followed by the body.
@@ -82,7 +83,10 @@ extension ConnectionHandler {
         guard isCurrent(id), !hasResponded else { return false }
         hasResponded = true
         self.status = status.code
-        if let began { shared.counter?.count(method, status.code, since: began) }
+        if status.code >= 500 { shared.unmetered.errors &+= 1 }
+        if let began = began.take() {
+            shared.count(method, status.code, nanoseconds: began.nanoseconds)
+        }
         lastProgress = shared.clock
         settleBody()
         if shared.isDraining || hasInputEnded && pending.readableBytes == 0 { keepAlive = false }

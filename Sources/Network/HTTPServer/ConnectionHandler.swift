@@ -95,6 +95,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Whether the next request must wait until the client has read earlier responses.
     var awaitsWritability = false
     private var address: String?
+    let isFromProxy: Bool
+    /// The client of the current request, if a trusted proxy has named one.
+    private(set) var forwarded: TrustedProxies.Client?
     /// The client as the access log names it.
     private(set) var loggedClient = ByteBuffer()
 
@@ -107,6 +110,7 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         self.shared = shared
         self.released = released
         lastProgress = shared.clock
+        isFromProxy = shared.proxies.contains(connection.remoteIP)
         if shared.recorder != nil { loggedClient = AccessRecorder.client(connection.remoteAddress) }
         connection.events = self
         shared.add(self)
@@ -263,6 +267,18 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
 
     /// Returns whether request `id` is still being served on an open connection.
     func isCurrent(_ id: UInt64) -> Bool { phase == .serving && id == requestID }
+
+    /// Finds out for whom a trusted proxy has sent a request.
+    @inline(never)
+    func identifyClient(of request: HTTPRequest?) {
+        let proxy = TrustedProxies.Client(
+            address: connection.remoteAddress, ip: connection.remoteIP)
+        forwarded = request?.list("x-forwarded-for").map {
+            shared.proxies.client(in: $0, from: proxy)
+        }
+        address = forwarded?.address
+        if shared.recorder != nil { loggedClient = AccessRecorder.client(remoteAddress) }
+    }
 
     var remoteAddress: String {
         if let address { return address }

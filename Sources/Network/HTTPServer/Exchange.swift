@@ -53,13 +53,18 @@ public final class Exchange: @unchecked Sendable {
     public var remoteAddress: String { connection.remoteAddress }
 
     /// The client's IP address in binary form, or `nil` if it is unknown.
-    public var remoteIP: IPAddress? { connection.connection.remoteIP }
+    public var remoteIP: IPAddress? {
+        if let client = connection.forwarded { client.ip } else { connection.connection.remoteIP }
+    }
 
     /// Whether the client has a loopback address.
-    public var isFromLoopback: Bool { connection.connection.isFromLoopback }
+    public var isFromLoopback: Bool { remoteIP?.isLoopback == true }
 
     /// Whether the client presented a certificate from a CA that this port trusts.
-    public var isPeerVerified: Bool { connection.connection.isPeerVerified }
+    public var isPeerVerified: Bool {
+        // A proxy's certificate says nothing about its clients.
+        connection.connection.isPeerVerified && connection.forwarded == nil
+    }
 
     /// Whether the request came over TLS.
     public var isEncrypted: Bool { connection.connection.isEncrypted }

@@ -37,13 +37,14 @@ public final class HTTPServer: Sendable {
         host: String, port: Int, loops: Loops, limits: Limits = Limits(),
         logger: Logger, takeover: Takeover? = nil, addsRequestIDs: Bool = false,
         isMeasured: Bool = false, tls: TLSEndpoint? = nil, identity: LocalIdentity? = nil,
-        accessLog: AccessLog? = nil, handler: any RequestHandler
+        accessLog: AccessLog? = nil, proxies: TrustedProxies = TrustedProxies(),
+        meter: RequestMeter? = nil, handler: any RequestHandler
     ) async throws(SocketError) -> HTTPServer {
         let contexts = PerLoop(loops) { loop in
             LoopContext(
                 loop: loop, limits: limits, handler: handler, logger: logger, takeover: takeover,
                 addsRequestIDs: addsRequestIDs, isMeasured: isMeasured, identity: identity,
-                accessLog: accessLog)
+                accessLog: accessLog, proxies: proxies, meter: meter)
         }
         let entrance = ConnectionGate(contexts: contexts, limit: limits.connections, logger: logger)
         let listener = try await Listener.start(

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Log
+internal import Metrics
 internal import Sockets
 
 /// The clock, date, buffer pools and timers that the connections of one event loop share.
@@ -15,6 +16,10 @@ final class LoopContext {
     private(set) var counter: TrafficCounter?
     /// The access log, or `nil` if it is disabled.
     let recorder: AccessRecorder?
+    let proxies: TrustedProxies
+    /// The requests since the last sweep, which passes them to `meter`.
+    var unmetered = RequestMeter.Counts()
+    private let meter: RequestMeter?
     private let handler: any RequestHandler
     private let wallClock: () -> Int64
     /// The generator of request ids, or `nil` if they are disabled.
@@ -49,6 +54,7 @@ final class LoopContext {
         loop: Loop, limits: Limits, handler: any RequestHandler, logger: Logger,
         takeover: Takeover? = nil, addsRequestIDs: Bool = false, isMeasured: Bool = false,
         identity: LocalIdentity? = nil, accessLog: AccessLog? = nil,
+        proxies: TrustedProxies = TrustedProxies(), meter: RequestMeter? = nil,
         wallClock: @escaping () -> Int64 = currentUnixSeconds
     ) {
         requestIDGenerator = addsRequestIDs ? RequestIDGenerator() : nil
@@ -58,6 +64,7 @@ final class LoopContext {
         self.logger = logger
         self.takeover = takeover
         self.identity = identity
+        (self.proxies, self.meter) = (proxies, meter)
         counter = isMeasured ? TrafficCounter() : nil
         recorder = accessLog.map(AccessRecorder.init)
         self.wallClock = wallClock
@@ -167,6 +174,12 @@ final class LoopContext {
         connections.count { $0.phase == .serving && $0.subject == subject }
     }
 
+    /// Records the latency of a request that was timed.
+    func count(_ method: MethodCode, _ status: Int, nanoseconds: UInt64) {
+        unmetered.latency.add(nanoseconds: nanoseconds)
+        counter?.count(method, status, nanoseconds: nanoseconds)
+    }
+
     /// Enables request statistics.
     func measure() { if counter == nil { counter = TrafficCounter() } }
 
@@ -194,6 +207,8 @@ final class LoopContext {
             index -= 1
         }
         recorder?.flush()
+        meter?.add(unmetered)
+        unmetered = RequestMeter.Counts()
     }
 
     /// Closes all connections gracefully and calls `then` when none is left.

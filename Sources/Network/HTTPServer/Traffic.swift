@@ -1,5 +1,4 @@
 public import Metrics
-internal import Platform
 internal import Sockets
 
 /// A snapshot of a server's statistics on completed and in-flight requests.
@@ -38,8 +37,8 @@ final class TrafficCounter {
     private var durations = [Durations](
         repeating: Durations(), count: Int(MethodCode.other.rawValue) + 1)
 
-    func count(_ method: MethodCode, _ status: Int, since start: Stopwatch) {
-        durations[Int(method.rawValue)].add(nanoseconds: start.nanoseconds)
+    func count(_ method: MethodCode, _ status: Int, nanoseconds: UInt64) {
+        durations[Int(method.rawValue)].add(nanoseconds: nanoseconds)
         if latest < kinds.count, kinds[latest].method == method, kinds[latest].status == status {
             kinds[latest].count += 1
         } else if let known = kinds.firstIndex(where: { $0.method == method && $0.status == status }

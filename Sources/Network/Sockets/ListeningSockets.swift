@@ -31,6 +31,10 @@ enum ListeningSockets {
                 bound.append((descriptor, host))
                 port = Int(PeerName(localOf: descriptor).port)
             } catch {
+                // All addresses of a kernel without IPv6 are its IPv4 addresses.
+                if hosts == ["::"], error.code == EAFNOSUPPORT {
+                    return try openOnce(["0.0.0.0"], port: port)
+                }
                 if error.code == EADDRNOTAVAIL || error.code == EAFNOSUPPORT { continue }
                 for socket in bound { close(socket.descriptor) }
                 throw error

@@ -6,7 +6,7 @@ public enum Quantity {
         for next in ["kB", "MB", "GB", "TB", "PB"] where value >= 1000 {
             (value, unit) = (value / 1000, next)
         }
-        guard unit != "bytes" else { return "\(bytes) bytes" }
+        guard unit != "bytes" else { return bytes == 1 ? "1 byte" : "\(bytes) bytes" }
         let tenths = Int((value * 10).rounded())
         return value >= 100 ? "\(tenths / 10) \(unit)" : "\(tenths / 10).\(tenths % 10) \(unit)"
     }

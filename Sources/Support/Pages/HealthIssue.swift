@@ -43,6 +43,14 @@ public struct HealthIssue: Sendable, Hashable {
     public var reasons: [String]
     /// How to fix the issue, with commands enclosed in backticks.
     public var remedy: String
+    private(set) var isProminent = false
+
+    /// The same note, which a page shows as a warning because uploads fail or soon will.
+    package var prominent: HealthIssue {
+        var issue = self
+        issue.isProminent = true
+        return issue
+    }
 
     /// Creates a health issue.
     public init(
@@ -83,7 +91,7 @@ public struct HealthIssue: Sendable, Hashable {
         }
         let why = reasons.map { reason -> HTML in "<li>\(reason)</li>" }
         return """
-            <li class="\(effect.rawValue)"><h2>\(title)</h2>\(since ?? "")
+            <li class="\((isProminent ? .attention : effect).rawValue)"><h2>\(title)</h2>\(since ?? "")
             \(why.isEmpty ? "" : "<ul>\(why)</ul>" as HTML)<p class="remedy">\(HTML(commands: remedy))</p></li>
             """
     }

@@ -40,7 +40,17 @@ extension Page {
         border:1px solid var(--soft);border-radius:.25rem;padding:.25rem .6rem}input{min-width:0;width:16rem}
         #events ol{list-style:none;font-size:.925rem}#events li{padding:.2rem 0}.loud span{color:var(--warn)}
         #events time{font-variant-numeric:tabular-nums;margin-right:.5rem}
-        #lost{position:sticky;top:0;z-index:1;background:var(--card);color:var(--bad);border:1px solid;
+        #contents{position:sticky;top:0;z-index:1;flex-wrap:nowrap;overflow-x:auto;white-space:nowrap;gap:1.25rem;
+        margin:-.75rem 0 1rem;background:var(--back);border-bottom:1px solid var(--line);font-size:.925rem}
+        #contents a{padding:.6rem 0;text-decoration:none}section{scroll-margin-top:3.5rem}
+        .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));gap:1rem 1.5rem;margin-bottom:.5rem}
+        figure{margin:0}figcaption{color:var(--soft);font-size:.85rem}
+        figcaption b{display:block;color:var(--text);font-size:1.25rem;font-weight:400}
+        figure small{display:flex;flex-wrap:wrap;justify-content:space-between;gap:0 .5rem;font-size:.75rem}
+        figure svg{display:block;width:100%;height:3.75rem;border-bottom:1px solid var(--line)}
+        figure path{fill:none;stroke:var(--accent);stroke-width:1.5;vector-effect:non-scaling-stroke}
+        figure .area{fill:var(--accent);opacity:.15;stroke:none}
+        #lost{position:sticky;top:0;z-index:2;background:var(--card);color:var(--bad);border:1px solid;
         padding:.5rem 1rem}
         small{display:block}strong{color:var(--bad);font-weight:600}
         @media(max-width:48rem){table,thead,tbody{display:block}thead tr{display:flex;flex-wrap:wrap;gap:0 1rem}

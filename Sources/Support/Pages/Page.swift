@@ -70,23 +70,35 @@ public struct Page: Sendable {
             <style>\(Page.style)</style></head><body>
             <header><p>\(name)</p><p>as of <time>\(LocalTime.text())</time></p></header>
             <p id="lost" role="alert" hidden>No response since <time></time>: this page is out of date.</p>
-            <main>\(state)\(parts)</main>
+            <main>\(contents)\(state)\(parts)</main>
             <footer><p>\(footer)</p><noscript><p>Reload this page to update it.</p></noscript></footer>
             \(script)</body></html>
 
             """
     }
 
+    /// The links to the sections, which stay in view.
+    private var contents: HTML {
+        guard sections.count > 2 else { return "" }
+        let links = sections.map { section -> HTML in
+            ##"<a href="#\##(section.id)">\##(section.title)</a>"##
+        }
+        return
+            ##"<nav id="contents" aria-label="Sections"><a href="#top">Health</a>\##(links)</nav>"##
+    }
+
     /// The number of issues that need an operator's attention.
     private var count: Int { healthIssues.count { $0.effect < .note } }
 
     private var state: HTML {
-        let worst = healthIssues.first?.effect ?? (isFailure ? .attention : .note)
+        let warning = healthIssues.first(where: \.isProminent)
+        let worst = min(
+            healthIssues.first?.effect ?? .note, isFailure || warning != nil ? .attention : .note)
         let things = count == 1 ? "1 problem found" : "\(count) problems found"
         let head =
             if let bad = worst.verdict { "\(bad): \(things)" } else if count > 0 {
                 "\(verdict); \(things)"
-            } else { verdict }
+            } else if let warning { "\(verdict). \(warning.title)" } else { verdict }
         let cards = healthIssues.map(\.html)
         let facts = facts.map { name, value -> HTML in
             "<div><dt>\(name)</dt><dd>\(value)</dd></div>"

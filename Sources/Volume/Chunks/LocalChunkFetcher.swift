@@ -12,7 +12,8 @@ struct LocalChunkFetcher: ChunkFetcher {
     private let replicas: ReplicaHost
     private let directories: Directories
     private let unconverted: UnconvertedService
-    private let remote: PeerReader?
+    private var remote: PeerReader?
+    private var includesDeleted = false
 
     /// Creates a fetcher; without `remote`, only local chunks are found.
     init(
@@ -24,6 +25,14 @@ struct LocalChunkFetcher: ChunkFetcher {
         self.directories = directories
         self.unconverted = unconverted
         self.remote = remote
+    }
+
+    /// The same fetcher, which also finds deleted chunks that have not been vacuumed.
+    var includingDeleted: LocalChunkFetcher {
+        var fetcher = self
+        fetcher.includesDeleted = true
+        fetcher.remote?.includesDeleted = true
+        return fetcher
     }
 
     func open(_ chunk: FileID, on loop: Loop, then: @escaping ChunkCompletion) {
@@ -96,7 +105,7 @@ struct LocalChunkFetcher: ChunkFetcher {
         _ then: @escaping ChunkCompletion
     ) {
         let pool = directories[volume].readers(of: volume)
-        loop.run({ try Self.find(chunk, in: volume) }, on: pool) { result in
+        loop.run({ try find(chunk, in: volume) }, on: pool) { result in
             switch result {
             case .success((let body, isGzip: true)):
                 then(.success(InflateReader(body, pool: pool, on: loop)))
@@ -129,6 +138,8 @@ struct LocalChunkFetcher: ChunkFetcher {
     }
 
     func firstMissing(of chunks: [FileID], on loop: Loop, then: @escaping (ChunkError?) -> Void) {
+        // The indexes and the cache of remote chunks tell only which chunks are live.
+        guard !includesDeleted else { return then(nil) }
         look(
             at: chunks.prefix(LocalChunkFetcher.checkLimit), after: Findings(), on: loop, then: then
         )
@@ -182,7 +193,7 @@ struct LocalChunkFetcher: ChunkFetcher {
                 replicas.readRule(of: volume) == .local
             else { continue }
             do throws(ChunkError) {
-                found.verifiedBytes += try Self.find(chunk, in: volume).body.length
+                found.verifiedBytes += try find(chunk, in: volume).body.length
             } catch {
                 found.damaged = error
             }
@@ -225,12 +236,13 @@ struct LocalChunkFetcher: ChunkFetcher {
     }
 
     /// Returns a chunk's stored body, and whether it is gzip-compressed.
-    private static func find(
+    private func find(
         _ chunk: FileID, in volume: Volume
     ) throws(ChunkError) -> (body: StoredNeedle.Body, isGzip: Bool) {
         // A paused download keeps its chunk open, so a large one must not be in memory.
-        try find(chunk) {
-            try volume.read(chunk.key, cookie: chunk.cookie, streamsBase: true)
+        try Self.find(chunk) {
+            try volume.read(
+                chunk.key, cookie: chunk.cookie, includeDeleted: includesDeleted, streamsBase: true)
         }
     }
 

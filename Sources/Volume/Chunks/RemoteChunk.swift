@@ -46,11 +46,12 @@ final class ChunkServers {
         guard let location = remaining.first else { return then(.failure(error)) }
         let (chunk, isImpatient) = (error.fileID, skipsSlowPeers && !hasAnswered)
         var headers = [header]
+        let query = Forwarding.hopParameter + (reader.includesDeleted ? "&readDeleted=true" : "")
         if let token { headers.append((name: "Authorization", value: "Bearer \(token)")) }
         var request = ClientRequest(
             address: location,
             head: ClientRequest.head(
-                method, "/\(chunk)?\(Forwarding.hopParameter)", to: location, headers: headers))
+                method, "/\(chunk)?\(query)", to: location, headers: headers))
         (request.isHead, request.isForClient) = (method == "HEAD", true)
         request.timeout = isImpatient ? SilentPeers.timeout : ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in

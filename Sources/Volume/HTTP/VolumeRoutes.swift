@@ -19,10 +19,13 @@ struct VolumeRoutes: RequestHandler {
         }
         if let target {
             route(request, exchange, target)
-        } else if request.method == .get, request.path == "/",
-            request.header("accept")?.contains("text/html") == true
-        {
+        } else if request.method == .get, request.path == "/" {
             // Redirect browsers only. Other clients get 400, as from SeaweedFS.
+            guard request.header("accept")?.contains("text/html") == true else {
+                return service.respond(
+                    exchange, to: request, 400,
+                    error: "this is a volume server: request /<file id>, /status or /ui/index.html")
+            }
             service.respondEmpty(exchange, to: request, 302) { $0.add("Location", "ui/index.html") }
         } else if !admin.init(service: service).handle(request, exchange) {
             route(request, exchange, request.withPath { Target(path: $0) })
@@ -46,13 +49,18 @@ struct VolumeRoutes: RequestHandler {
     }
 
     private func write(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
-        guard service.authorize(.write, request, exchange) else { return }
+        let (isGranted, limits) = service.access(.write, request, exchange, isUpload: true)
+        guard isGranted else { return }
+        if limits != nil, let excess = LimitedUpload.excess(of: request) {
+            return service.respond(
+                exchange, to: request, 401, error: "the token does not allow \(excess)")
+        }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
             service.writeHandler.receiveFromMember(request, exchange, id)
         case .file(let id, _, isCommaForm: true):
-            if !service.writeHandler.uploadDirectly(request, exchange, id) {
-                service.writeHandler.upload(request, exchange, id)
+            if limits != nil || !service.writeHandler.uploadDirectly(request, exchange, id) {
+                service.writeHandler.upload(request, exchange, id, limits: limits)
             }
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .file:
@@ -86,8 +94,12 @@ struct PublicRoutes: RequestHandler {
         let service = routes.service
         switch request.method {
         case .get, .head:
+            let target = request.withPath { Target(path: $0) }
+            if case .other = target, ["/healthz", "/readyz"].contains(request.path) {
+                return routes.handle(request, exchange)
+            }
             let request = service.limitsDeletedRead(request) ? request.withoutDeletedFiles : request
-            service.read(request, exchange, request.withPath { Target(path: $0) })
+            service.read(request, exchange, target)
         case .options: service.options(request, exchange, methods: "GET, OPTIONS")
         default:
             service.respondEmpty(exchange, to: request, 405) {
@@ -125,9 +137,12 @@ extension VolumeService {
             }
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
-        guard authorize(.read, request, exchange) else { return }
+        let isGuarded = configuration.access.guardsReads
+        guard !isGuarded || authorize(.read, request, exchange) else { return }
         counters.count(counters.reads)
-        if name == nil, ReadPath.serveDirectly(request, exchange, fileID: id, context: reads) {
+        if name == nil, !isGuarded,
+            ReadPath.serveDirectly(request, exchange, fileID: id, context: reads)
+        {
             return
         }
         let urlName = name.map { range in

@@ -16,21 +16,41 @@ extension VolumeService {
         fileID: String? = nil
     ) -> Bool {
         if permission == .read, !configuration.access.guardsReads { return true }
+        return access(permission, request, exchange, fileID: fileID, isUpload: false).isGranted
+    }
+
+    /// Like ``authorize(_:_:_:fileID:)``; only an upload can be granted with limits.
+    func access(
+        _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
+        fileID: String? = nil,
+        isUpload: Bool
+    ) -> (isGranted: Bool, limits: UploadLimits?) {
         let caller = Caller(exchange)
-        if permission == .write, configuration.access.admitsWithoutToken(caller) { return true }
-        let policy = policy
-        guard policy.grants(permission, to: caller) else {
-            return refuse(caller, policy, request, exchange)
+        if permission == .write, configuration.access.admitsWithoutToken(caller) {
+            return (true, nil)
         }
-        guard permission == .read || permission == .write else { return true }
+        let policy = policy
+        let isOutside = !policy.grants(permission, to: caller)
+        guard !isOutside || isUpload && policy.takesPublicUploads else {
+            return (refuse(caller, policy, request, exchange), nil)
+        }
+        guard permission == .read || permission == .write else { return (true, nil) }
         let keys = permission == .read ? policy.readTokens : policy.writeTokens
-        guard keys.hasKey else { return true }
+        guard keys.hasKey else { return (!isOutside, nil) }
         do throws(TokenError) {
-            let bearer = try keys.verify(request.token, for: fileID ?? request.path)
-            guard permission == .write, bearer == .client,
-                request.exceedsOneFile(hasReadKey: policy.readTokens.hasKey), !policy.admits(caller)
-            else { return true }
-            return refuse(caller, policy, request, exchange)
+            let (bearer, limits) = try keys.verify(
+                request.token, forUploadOf: fileID ?? request.path)
+            if let limits {
+                guard isUpload else { throw .uploadOnly }
+                return (true, limits)
+            }
+            guard
+                isOutside
+                    || permission == .write && bearer == .client
+                        && request.exceedsOneFile(hasReadKey: policy.readTokens.hasKey)
+                        && !policy.admits(caller)
+            else { return (true, nil) }
+            return (refuse(caller, policy, request, exchange), nil)
         } catch {
             counters.count(counters.invalidTokens)
             if invalidTokenCallers.record(caller) {
@@ -38,9 +58,9 @@ extension VolumeService {
                     "request without a valid token \(keys.isRequired ? "refused" : "served")",
                     metadata: ["remote": caller.address, "reason": "\(error)"])
             }
-            guard keys.isRequired else { return true }
+            guard keys.isRequired || isOutside else { return (true, nil) }
             respond(exchange, to: request, 401, error: "wrong jwt: \(error)")
-            return false
+            return (false, nil)
         }
     }
 
@@ -62,7 +82,11 @@ extension VolumeService {
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Bool {
-        let refusal = policy.refusal(of: caller, on: "volume server")
+        var refusal = policy.refusal(of: caller, on: "volume server")
+        if request.hasHeader("origin"), request.token != nil {
+            refusal +=
+                "; a browser can upload with jwt.signing.public_uploads and a token from /dir/assign?uploadOnly=true"
+        }
         if policy.hasWhiteList {
             respondEmpty(exchange, to: request, 401) {
                 $0.add(AccessControl.refusalHeader, refusal)

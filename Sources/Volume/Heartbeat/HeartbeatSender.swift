@@ -1,5 +1,7 @@
 internal import Access
+import HTTPServer
 import Log
+import Metrics
 package import Model
 import Needles
 import Platform
@@ -224,7 +226,11 @@ extension VolumeService {
     private func sendReport(logger: Logger) async {
         guard let master, !isStopping else { return }
         do {
-            take(try await master.report(makeReport()))
+            var report = makeReport()
+            let totals = requestMeter.totals
+            report.requests = RequestCounts(
+                requests: totals.requests, errors: totals.errors, latencies: totals.latency.counts)
+            take(try await master.report(report))
             logger.flushRepeats()
             // The leader may send work at once, which must not rely on an unchecked clock for long.
             if clockWatch.claimFirstComparison() { Task { await compareClocks() } }

@@ -21,9 +21,7 @@ extension ReadJob {
     /// Responds with the resized image, or with the stored file if it is not an image.
     func resize(_ needle: StoredNeedle, _ resize: Resize) {
         guard context.images != nil,
-            !(needle.isChunkManifest && ask.query?.wantsManifest == true),
-            needle.isChunkManifest
-                || fileExtension(of: needle, nil).map({ ImageFormat(extension: $0) != nil }) ?? true
+            !(needle.isChunkManifest && ask.query?.wantsManifest == true)
         else { return respondAsStored(needle) }
         let find = { @Sendable (mayBlock: Bool) in
             try ReadPlan.Source(needle, id: fileID, ask, isPacked: false, mayBlock: mayBlock)
@@ -38,29 +36,30 @@ extension ReadJob {
         }
     }
 
-    /// Returns the extension in the URL, or else that of the stored name, which may be empty.
-    ///
-    /// The result is `nil` for a file without a name. A `PUT` stores the file id as its name.
+    /// Returns the extension in the URL, or else that of the stored name.
     private func fileExtension(of needle: StoredNeedle, _ manifest: ChunkManifest?) -> Substring? {
         let stored = needle.name.map { String(decoding: $0.readableBytesView, as: UTF8.self) }
         for name in [UploadRules.baseName(request.decodedPath), manifest?.name, stored] {
             guard let name, let dot = name.lastIndex(of: ".") else { continue }
             return name[name.index(after: dot)...]
         }
-        let names = [manifest?.name, stored].compactMap(\.self)
-        return names.allSatisfy { $0.isEmpty || (try? FileID($0)) != nil } ? nil : ""
+        return nil
     }
 
-    /// Resizes to the format that the extension names or, without a name, to that of the content.
+    /// Resizes to the format that the extension names or, if it names none, to that of the content.
     private func chooseFormat(_ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize) {
         let proceed = { (name: Substring) in
             guard let format = ImageFormat(extension: name) else { return respondAsStored(needle) }
             checkChunks(needle, source, resize, format)
         }
-        if let name = fileExtension(of: needle, source.manifest) { return proceed(name) }
+        if let name = fileExtension(of: needle, source.manifest),
+            ImageFormat(extension: name) != nil
+        {
+            return proceed(name)
+        }
         let count = Int(min(source.content.length, UInt64(ContentType.sniffBytes)))
         guard count > 0 else { return respondAsStored(needle) }
-        let reader = source.content.makeReader(context, pool: pool, on: exchange.loop)
+        let reader = source.content.makeReader(chunks, pool: pool, on: exchange.loop)
         reader.read(at: 0, count: count) { result in
             guard case .success(let bytes) = result else {
                 return respondAsStored(needle, isTemporary: true)
@@ -75,7 +74,7 @@ extension ReadJob {
         _ needle: StoredNeedle, _ source: ReadPlan.Source, _ resize: Resize, _ format: ImageFormat
     ) {
         guard let manifest = source.manifest else { return submit(needle, source, resize, format) }
-        context.chunks.firstMissing(of: manifest.chunks.map(\.fileID), on: exchange.loop) {
+        chunks.firstMissing(of: manifest.chunks.map(\.fileID), on: exchange.loop) {
             if let missing = $0 { return refuse(ReadResponse(), missing) }
             submit(needle, source, resize, format)
         }
@@ -86,7 +85,7 @@ extension ReadJob {
     ) {
         let loop = exchange.loop
         let bytes = ImageSource(fileID, length: source.content.length, on: loop) {
-            source.content.makeReader(context, pool: pool, on: loop)
+            source.content.makeReader(chunks, pool: pool, on: loop)
         }
         let version = ImageVersion(
             file: fileID, checksum: needle.checksum, writtenAt: needle.appendedAtNanoseconds,

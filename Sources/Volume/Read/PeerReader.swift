@@ -19,6 +19,8 @@ struct PeerReader: ChunkFetcher {
     /// The remote chunks that were recently confirmed to exist.
     let seen = RemoteChunkCache()
     let silentPeers = SilentPeers()
+    /// Whether deleted chunks are read too.
+    var includesDeleted = false
 
     /// Proxies a read to each of `locations` in turn, and calls `otherwise` if none delivers the
     /// file.

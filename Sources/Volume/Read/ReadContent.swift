@@ -49,13 +49,15 @@ protocol ContentReader: AnyObject {
 }
 
 extension ReadContent {
-    func makeReader(_ context: ReadContext, pool: WorkerPool, on loop: Loop) -> any ContentReader {
+    func makeReader(_ chunks: @autoclosure () -> any ChunkFetcher, pool: WorkerPool, on loop: Loop)
+        -> any ContentReader
+    {
         switch self {
         case .bytes(let buffer): StoredReader(.bytes(buffer), pool: pool, on: loop)
         case .file(let file): StoredReader(.file(file), pool: pool, on: loop)
         case .inflated(let body, _): InflateReader(body, pool: pool, on: loop)
         case .chunks(let manifest):
-            ChunkManifestReader(manifest, fetcher: context.chunks, on: loop)
+            ChunkManifestReader(manifest, fetcher: chunks(), on: loop)
         }
     }
 }

@@ -21,7 +21,7 @@ package final class ReadContext: Sendable {
     /// The preformatted headers that start every response of `ReadPath.serveDirectly`.
     let directLines: [UInt8]
     /// Finds the chunks of large files.
-    let chunks: any ChunkFetcher
+    let chunks: LocalChunkFetcher
     /// The locations of volumes; `nil` on a server without a master.
     let locationCache: LocationCache?
     /// Proxies reads to other servers; if `nil`, a read that needs proxying gets a 404.
@@ -36,7 +36,7 @@ package final class ReadContext: Sendable {
         store: VolumeStore, replicas: ReplicaHost, directories: Directories, access: AccessControl,
         readMode: ReadMode,
         serverHeader: String, locationCache: LocationCache?, logger: Logger,
-        chunks: any ChunkFetcher,
+        chunks: LocalChunkFetcher,
         forwarder: PeerReader?, unconverted: UnconvertedService, imageWorkers: Int
     ) {
         self.store = store

@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Images
@@ -34,6 +35,14 @@ struct ReadJob: Sendable {
     }
 
     var includesDeleted: Bool { ask.query?.includesDeleted ?? false }
+
+    /// The source of the file's chunks.
+    ///
+    /// Only an admitted caller gets deleted ones, because a manifest can name any file as a chunk.
+    var chunks: LocalChunkFetcher {
+        includesDeleted && context.access.showsCookies(to: exchange)
+            ? context.chunks.includingDeleted : context.chunks
+    }
 
     /// Carries out a step of the read; `localFailure` is the response to an earlier local error.
     func perform(_ step: ReadStep, in volume: Volume, localFailure: ReadResponse? = nil) {
@@ -179,7 +188,7 @@ struct ReadJob: Sendable {
         guard response.needsSniff, case .content(let content, _) = response.body else {
             return transmit(response)
         }
-        let reader = content.makeReader(context, pool: pool, on: exchange.loop)
+        let reader = content.makeReader(chunks, pool: pool, on: exchange.loop)
         let count = Int(min(content.length, UInt64(ContentType.sniffBytes)))
         reader.read(at: 0, count: count) { result in
             var response = response
@@ -242,7 +251,7 @@ struct ReadJob: Sendable {
             return prefetch(response, content, parts)
         }
         let ranges = parts.compactMap { if case .content(let range) = $0 { range } else { nil } }
-        context.chunks.firstMissing(of: manifest.chunks(in: ranges), on: exchange.loop) { missing in
+        chunks.firstMissing(of: manifest.chunks(in: ranges), on: exchange.loop) { missing in
             if let missing {
                 refuse(response, missing)
             } else {
@@ -277,6 +286,15 @@ struct ReadJob: Sendable {
 
     /// Sends a response, using `stream` for the body if it was prefetched.
     func send(_ response: ReadResponse, _ stream: ReadStream? = nil) {
+        guard context.access.guardsReads, context.access.policy.readTokens.isRequired else {
+            return write(response, stream)
+        }
+        var response = response
+        response.becomePrivate()
+        write(response, stream)
+    }
+
+    private func write(_ response: ReadResponse, _ stream: ReadStream?) {
         exchange.respond(response.status, body: makeBody(response, stream)) { headers in
             response.write(&headers, server: context.serverHeader, hasOrigin: ask.hasOrigin)
         }
@@ -307,7 +325,7 @@ struct ReadJob: Sendable {
     private func makeStream(_ content: ReadContent, _ parts: [ReadPart], _ response: ReadResponse)
         -> ReadStream
     {
-        let reader = content.makeReader(context, pool: pool, on: exchange.loop)
+        let reader = content.makeReader(chunks, pool: pool, on: exchange.loop)
         return ReadStream(parts, from: reader, memory: context.memory, keeping: response.lease)
     }
 

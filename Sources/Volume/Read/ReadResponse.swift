@@ -112,6 +112,21 @@ struct ReadResponse: Sendable {
         extras.removeAll { !ReadResponse.cacheHeaders.contains("\($0.header)".lowercased()) }
     }
 
+    /// Keeps shared caches from storing this response, whatever the file's headers or the query say.
+    mutating func becomePrivate() {
+        let name = "cache-control"
+        let values =
+            pairs.filter { $0.name.lowercased() == name }.map(\.value)
+            + extras.filter { "\($0.header)".lowercased() == name }.map(\.value)
+        let kept = values.flatMap { $0.utf8.split(separator: UInt8(ascii: ",")) }.map(\.trimmedText)
+            .filter {
+                !["public", "private", "s-maxage"].contains(where: $0.lowercased().hasPrefix)
+            }
+        pairs.removeAll { $0.name.lowercased() == name }
+        extras.removeAll { "\($0.header)".lowercased() == name }
+        extras.append(("Cache-Control", (["private"] + kept).joined(separator: ", ")))
+    }
+
     private static let cacheHeaders: Set<String> = [
         "cache-control", "content-location", "expires", "vary",
     ]

@@ -74,6 +74,8 @@ public struct VolumeConfiguration: Sendable {
     public var isMeasured = false
     /// The log of HTTP requests, if there is one.
     public var accessLog: AccessLog?
+    /// The proxies that may name the client of an HTTP request.
+    public var proxies = TrustedProxies()
     /// The data directories and storage settings.
     public var store: StoreConfiguration
 

@@ -34,6 +34,7 @@ public final class VolumeService: Sendable {
     package let writeHandler: WriteHandler
     let expiredVolumes: ExpiredVolumes
     let savedRecords = SavedRecords()
+    let requestMeter = RequestMeter()
     package let clockWatch: ClockWatch
     /// Only the heartbeat task takes this lock, so nothing waits while an update reads an index.
     let reportedVolumes: Mutex<ReportedVolumes>
@@ -218,7 +219,8 @@ public final class VolumeService: Sendable {
             host: configuration.bindHost, port: configuration.port, loops: loops,
             limits: configuration.limits, logger: logger, addsRequestIDs: true,
             isMeasured: configuration.isMeasured, tls: .volumeHTTP, identity: identity,
-            accessLog: configuration.accessLog, handler: routes)
+            accessLog: configuration.accessLog, proxies: configuration.proxies, meter: requestMeter,
+            handler: routes)
         state.withLock { $0.server = server }
         address.url = configuration.address(port: server.port)
         guard let publicPort = configuration.publicPort, publicPort != server.port else { return }
@@ -227,7 +229,8 @@ public final class VolumeService: Sendable {
                 host: configuration.bindHost, port: publicPort, loops: loops,
                 limits: configuration.limits, logger: logger, addsRequestIDs: true,
                 isMeasured: configuration.isMeasured, tls: .volumePublic,
-                accessLog: configuration.accessLog,
+                accessLog: configuration.accessLog, proxies: configuration.proxies,
+                meter: requestMeter,
                 handler: PublicRoutes(routes: routes))
             state.withLock { $0.publicServer = server }
         } catch {

@@ -19,6 +19,10 @@ struct FormReader {
     /// Whether the current part is the candidate.
     private var takesData = false
 
+    /// The candidate, while a later part may still replace it.
+    private var replaceable: IgnoredPart?
+    private(set) var ignored: [IgnoredPart] = []
+
     init(boundary: String) { parser = MultipartParser(boundary: boundary) }
 
     /// Adds the next piece of the body.
@@ -36,7 +40,9 @@ struct FormReader {
                     guard !hasCandidate || headers.isWellFormed else { throw .afterFile }
                     let isNamed = !headers.filename.isEmpty || headers.doubt == .nameCharset
                     takesData = !isSettled && (isNamed || !hasCandidate)
+                    if hasCandidate { ignore(takesData ? replaceable : IgnoredPart(headers)) }
                     guard takesData else { continue }
+                    if !isNamed { replaceable = IgnoredPart(headers) }
                     (hasCandidate, isSettled) = (true, isNamed)
                     return .file(headers)
                 case .data(let bytes): if takesData { return .data(bytes) }
@@ -61,8 +67,30 @@ struct FormReader {
         }
     }
 
+    private mutating func ignore(_ part: IgnoredPart?) {
+        guard let part, ignored.count(where: { $0.isFile == part.isFile }) < IgnoredPart.limit
+        else { return }
+        ignored.append(part)
+    }
+
     private func explained(_ error: MultipartError) -> MultipartError {
         isSettled && !takesData && error != .headersTooLong ? .afterFile : error
+    }
+}
+
+/// A part of a form that is not stored, which the response names.
+struct IgnoredPart: Sendable {
+    /// The most fields, and the most files, that are named; a master takes responses of 64 KiB.
+    static let limit = 32
+    private static let nameBytes = 100
+
+    let isFile: Bool
+    let name: String
+
+    init(_ headers: MultipartHeaders) {
+        isFile = !headers.filename.isEmpty
+        let whole = isFile ? UploadRules.baseName(headers.filename) : headers.fieldName
+        name = String(decoding: whole.utf8.prefix(Self.nameBytes), as: UTF8.self)
     }
 }
 
@@ -70,6 +98,7 @@ struct FormReader {
 struct WholePart {
     var headers = MultipartHeaders()
     var data = ByteBuffer()
+    var ignored: [IgnoredPart] = []
 
     static func find(in body: ByteBuffer, boundary: String) throws(MultipartError) -> WholePart {
         var form = FormReader(boundary: boundary)
@@ -83,6 +112,7 @@ struct WholePart {
             }
         }
         try form.finish()
+        part.ignored = form.ignored
         return part
     }
 }

@@ -5,6 +5,8 @@ import HTTPServer
 public struct MultipartHeaders: Sendable, Equatable {
     /// The file name as sent, with directories; empty for none.
     public var filename = ""
+    /// The name of the form's field, which is read only if there is no file name.
+    private(set) var fieldName = ""
     /// The content type; empty for none.
     public var contentType = ""
     /// The part's `Content-Encoding`.
@@ -83,6 +85,9 @@ public struct MultipartHeaders: Sendable, Equatable {
             hasDisposition = true
             takeName(MediaParameters.find("filename", in: line.extracting(value)))
             if filename.utf8.first == 0x3d { takeName(EncodedText.words(filename)) }
+            if filename.isEmpty {
+                fieldName = MediaParameters.value(of: "name", in: line.extracting(value)) ?? ""
+            }
         } else if matches(name, name.indices, "content-type") {
             contentType = text(line, value)
         } else if matches(name, name.indices, "content-encoding") {

@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Model
@@ -18,6 +19,7 @@ struct UploadedFile: Sendable {
     var isLarge = false
     /// The encoded metadata, if another replica sent the file; see ``MemberMessage``.
     var fields = ByteBuffer()
+    var ignored: [IgnoredPart] = []
 }
 
 /// Why an upload is refused before it reaches a volume.
@@ -26,6 +28,12 @@ enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
     case wrongMD5(expected: String, found: String, size: UInt64)
     case pairsTooLong(bytes: Int)
     case multipart(MultipartError)
+    /// The upload has something that its token does not allow.
+    case beyondToken(_ status: Int, String)
+
+    var status: HTTPStatus {
+        if case .beyondToken(let status, _) = self { HTTPStatus(status) } else { 400 }
+    }
 
     /// The error message; clients depend on its text.
     var description: String {
@@ -37,6 +45,7 @@ enum UploadError: Error, Sendable, Equatable, CustomStringConvertible {
         case .pairsTooLong(let bytes):
             "the Seaweed- headers take \(bytes) bytes as JSON: keep them below \(Pairs.limit)"
         case .multipart(let error): error.description
+        case .beyondToken(_, let excess): "the token does not allow \(excess)"
         }
     }
 }
@@ -56,6 +65,7 @@ final class PreparedUpload: Sendable {
     let sentMime: String
     /// The verified MD5 that the client sent; empty if it sent none.
     let contentMD5: String
+    let ignored: [IgnoredPart]
 
     /// Verifies the MD5, determines the name and content type, and compresses the body if
     /// worthwhile.
@@ -100,6 +110,7 @@ final class PreparedUpload: Sendable {
         sentMime = mime
         size = digest.size
         contentMD5 = expected
+        ignored = file.ignored
     }
 
     /// Copies an upload with a new body, keeping the MD5 of the original bytes.
@@ -109,7 +120,7 @@ final class PreparedUpload: Sendable {
         self.content = content
         size = UInt64(bytes.readableBytes)
         (name, mime, contentMD5) = (upload.name, upload.mime, upload.contentMD5)
-        (sentName, sentMime) = (upload.sentName, upload.sentMime)
+        (sentName, sentMime, ignored) = (upload.sentName, upload.sentMime, upload.ignored)
     }
 
     private static func digest(
@@ -196,6 +207,16 @@ final class UploadContext: Sendable {
 
     var budget: MemoryBudget { handler.budget(for: head, in: volume) }
 
+    /// The size of the largest file that both the server and the token allow.
+    var sizeLimit: UInt64 {
+        min(handler.configuration.fileSizeLimit, head.limits?.maxBytes ?? .max)
+    }
+
+    var tooLarge: UploadError {
+        sizeLimit == head.limits?.maxBytes
+            ? .beyondToken(413, "more than \(sizeLimit) bytes") : .tooLarge(limit: sizeLimit)
+    }
+
     /// The size up to which a body of known length is always stored from memory.
     ///
     /// Larger bodies are not compressed, so that a range request needs only one disk read.
@@ -224,9 +245,8 @@ final class UploadContext: Sendable {
         if case .member(let stamp, _) = head.form { return store(file, stamp) }
         let client = client ?? ChangeClient(exchange)
         if let error = file.headers.doubt?.refusal(of: request) { return refuse(.multipart(error)) }
-        guard file.body.length <= handler.configuration.fileSizeLimit else {
-            return refuse(.tooLarge(limit: handler.configuration.fileSizeLimit))
-        }
+        guard file.body.length <= sizeLimit else { return refuse(tooLarge) }
+        if let error = LimitedUpload.refusal(of: file.headers, head) { return refuse(error) }
         guard case .bytes(let bytes) = file.body,
             bytes.readableBytes > UploadContext.loopWorkLimit,
             PreparedUpload.needsFullPass(file, head)
@@ -237,10 +257,10 @@ final class UploadContext: Sendable {
         }
     }
 
-    /// Responds with 400 to an invalid upload; called on the event loop.
+    /// Responds to an invalid upload; called on the event loop.
     func refuse(_ error: UploadError) {
         handler.counters.count(handler.counters.failures)
-        handler.respond(exchange, to: request, 400, error: error.description)
+        handler.respond(exchange, to: request, error.status, error: error.description)
         release()
     }
 
@@ -252,9 +272,8 @@ final class UploadContext: Sendable {
         handler.counters.count(handler.counters.failures)
         let text = error.description
         switch error {
-        case .local(.overloaded), .local(.moving), .overloaded, .busy, .notMember:
+        case .local(.overloaded), .local(.moving), .local(.closed), .overloaded, .busy, .notMember:
             handler.respond(exchange, to: request, 503, error: text, retryAfter: 1)
-        case .local(.closed): handler.respond(exchange, to: request, 503, error: text)
         case .local(.conditionFailed): handler.respond(exchange, to: request, 412, error: text)
         case .local:
             handler.respond(
@@ -293,6 +312,19 @@ final class UploadContext: Sendable {
 
     /// Submits an upload to the write path, and responds; called on the event loop.
     func write(_ upload: PreparedUpload, for client: ChangeClient) {
+        guard head.limits != nil else { return submit(upload, for: client) }
+        // The precondition alone would let the token bring back a file that was deleted.
+        let (key, pool) = (head.fileID.key, handler.directories[volume].disk)
+        exchange.loop.run({ [volume] in try volume.isKnown(key) }, on: pool) { [self] result in
+            switch result {
+            case .success(false): submit(upload, for: client)
+            case .success(true): refuse(.beyondToken(412, "a second upload: this id has been used"))
+            case .failure(let error): fail(ChangeError.busy("\(error)"))
+            }
+        }
+    }
+
+    private func submit(_ upload: PreparedUpload, for client: ChangeClient) {
         var mutation = head.mutation
         (mutation.kind, mutation.client) = (.put(upload.content), client)
         (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
@@ -308,7 +340,7 @@ final class UploadContext: Sendable {
     private func respond(_ upload: PreparedUpload, _ receipt: ChangeReceipt) {
         UploadResponse(
             name: upload.name, mime: upload.mime, size: upload.size, checksum: receipt.checksum,
-            contentMD5: upload.contentMD5
+            contentMD5: upload.contentMD5, ignored: upload.ignored
         ).send(to: request, exchange, from: handler)
         release()
     }

@@ -124,13 +124,15 @@ final class DirectUpload: Sendable {
         let name = UploadRules.baseName(part.headers.filename)
         let mime = UploadRules.mime(sent: part.headers.contentType, name: name, isRaw: false)
         if part.headers.coding == ContentCoding(), part.headers.contentMD5.isEmpty,
-            part.headers.doubt == nil, !ToolGuard.refusesNewFile(part.headers, in: volume),
+            part.headers.doubt == nil, part.ignored.isEmpty,
+            !ToolGuard.refusesNewFile(part.headers, in: volume),
             isStoredAsSent(name: name, mime: mime),
             !PreparedUpload.isCompressible(part.data, mime: mime)
         {
             store(part.data, name: name, mime: mime)
         } else {
-            general.store(UploadedFile(headers: part.headers, body: .bytes(part.data)))
+            general.store(
+                UploadedFile(headers: part.headers, body: .bytes(part.data), ignored: part.ignored))
         }
     }
 

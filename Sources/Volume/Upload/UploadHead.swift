@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Model
@@ -32,6 +33,8 @@ final class UploadHead: Sendable {
     let pairs: String?
     /// Whether the request has a `Seaweed-Content-Encoding` header.
     let hasEncodingPair: Bool
+    /// The limits of the request's token, if it has any.
+    let limits: UploadLimits?
 
     /// Whether the request is another server's replication of a write, not a client's upload.
     var isReplicate: Bool { !mutation.isFromClient }
@@ -49,9 +52,12 @@ final class UploadHead: Sendable {
         self.mutation = mutation
         pairs = nil
         hasEncodingPair = false
+        limits = nil
     }
 
-    init(_ request: HTTPRequest, fileID: FileID) throws(MultipartError) {
+    init(_ request: HTTPRequest, fileID: FileID, limits: UploadLimits? = nil) throws(MultipartError)
+    {
+        self.limits = limits
         self.fileID = fileID
         if let range = request.header("content-range"), !UploadHead.isWhole(range, request) {
             throw .partOfFile(range)
@@ -73,6 +79,10 @@ final class UploadHead: Sendable {
         }
         isChunkManifest = UploadHead.isTrue(query?["cm"])
         mutation.forcesSync = UploadHead.isTrue(query?["fsync"])
+        if limits != nil {
+            mutation.conditions = ConditionalRequest()
+            mutation.conditions?.ifNoneMatch = "*"
+        }
         self.mutation = mutation
     }
 

@@ -11,6 +11,7 @@ struct UploadResponse {
     let checksum: UInt32
     /// The verified MD5 that the client sent; empty if it sent none.
     var contentMD5 = ""
+    var ignored: [IgnoredPart] = []
 
     /// Flags the bytes that `JSONWriter` may escape; 0xE2 begins U+2028 and U+2029.
     private static let escaped = ByteFlags {
@@ -45,6 +46,8 @@ struct UploadResponse {
             $0.field("eTag", PreparedUpload.eTag(checksum))
             if !mime.isEmpty { $0.field("mime", mime) }
             if !contentMD5.isEmpty { $0.field("contentMd5", contentMD5) }
+            $0.field("ignoredFields", unlessEmpty: ignored.filter { !$0.isFile }.map(\.name))
+            $0.field("ignoredFiles", unlessEmpty: ignored.filter(\.isFile).map(\.name))
         }
         return json
     }
@@ -59,7 +62,7 @@ struct UploadResponse {
     private func writePlainJSON(
         name: Span<UInt8>, mime: Span<UInt8>, tag: Span<UInt8>, into json: inout ByteBuffer
     ) -> Bool {
-        guard size > 0, contentMD5.isEmpty, Self.escaped.union(of: name) == 0,
+        guard size > 0, contentMD5.isEmpty, ignored.isEmpty, Self.escaped.union(of: name) == 0,
             Self.escaped.union(of: mime) == 0
         else { return false }
         if name.isEmpty {

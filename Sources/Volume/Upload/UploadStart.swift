@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Model
@@ -7,10 +8,12 @@ import Sockets
 
 extension WriteHandler {
     /// Handles POST and PUT of a file.
-    func upload(_ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID) {
+    func upload(
+        _ request: HTTPRequest, _ exchange: Exchange, _ fileID: FileID, limits: UploadLimits?
+    ) {
         let head: UploadHead
         do {
-            head = try UploadHead(request, fileID: fileID)
+            head = try UploadHead(request, fileID: fileID, limits: limits)
         } catch {
             return respond(exchange, to: request, 400, error: error.description)
         }
@@ -24,7 +27,7 @@ extension WriteHandler {
             !deferIfPaused(
                 request, exchange, for: volume, isReplicate: head.isReplicate,
                 { [self] in
-                    upload(request, exchange, fileID)
+                    upload(request, exchange, fileID, limits: limits)
                 })
         else { return }
         let limit = head.ttl.isNone || head.isReplicate ? .none : volume.info.ttl
@@ -69,7 +72,7 @@ extension WriteHandler {
             (length <= UploadContext.memoryLimit + envelope
                 || length <= UploadContext.spareMemoryLimit + envelope
                     && length <= configuration.fileSizeLimit)
-            && budget.take(length, leaving: budget.headroom)
+            && head.limits == nil && budget.take(length, leaving: budget.headroom)
         let context = UploadContext(
             handler: self, request: request, exchange: exchange, head: head, volume: volume,
             reserved: isWhole ? length : 0)
@@ -124,7 +127,7 @@ extension UploadContext {
     func bodyFailed(_ error: BodyError) {
         switch error {
         case .tooLarge:
-            return refuse(.tooLarge(limit: handler.configuration.fileSizeLimit))
+            return refuse(tooLarge)
         case .malformed(let text):
             handler.respond(exchange, to: request, 400, error: "request body: \(text)")
         case .timedOut:
@@ -161,7 +164,10 @@ extension UploadContext {
             let isLarge =
                 reserved > UploadContext.memoryLimit
                 && part.data.readableBytes > SpoolWriter.pieceBytes
-            store(UploadedFile(headers: part.headers, body: .bytes(part.data), isLarge: isLarge))
+            store(
+                UploadedFile(
+                    headers: part.headers, body: .bytes(part.data), isLarge: isLarge,
+                    ignored: part.ignored))
         } catch {
             refuse(.multipart(error))
         }

@@ -34,7 +34,7 @@ final class UploadStream: BodySink {
     static func receive(_ context: UploadContext) {
         let stream = UploadStream(context)
         let hasEnvelope = context.head.form != .raw
-        let limit = context.handler.configuration.fileSizeLimit
+        let limit = context.sizeLimit
         context.exchange.readBody(
             limit: hasEnvelope ? limit + UploadContext.envelopeLimit : limit, into: stream)
     }
@@ -63,14 +63,14 @@ final class UploadStream: BodySink {
             return refuse(.multipart(error))
         }
         guard let writer else {
-            return refuse(.tooLarge(limit: context.handler.configuration.fileSizeLimit))
+            return refuse(context.tooLarge)
         }
         isDone = true
         let client = ChangeClient(context.exchange)
-        writer.finish { [context, fields] result in
+        writer.finish { [context, fields, ignored = form?.ignored ?? []] result in
             switch result {
             case .success(var file):
-                file.fields = fields
+                (file.fields, file.ignored) = (fields, ignored)
                 context.store(streamed: file, for: client)
             case .failure(let error): context.fail(error)
             }
@@ -108,7 +108,7 @@ final class UploadStream: BodySink {
     /// Appends to the file, or drops it if it becomes too large; a later part may still replace it.
     private func take(_ bytes: ByteBuffer) {
         guard let writer else { return }
-        let limit = context.handler.configuration.fileSizeLimit
+        let limit = context.sizeLimit
         guard writer.total + UInt64(bytes.readableBytes) <= limit else { return dropWriter() }
         writer.append(bytes)
     }

@@ -18,7 +18,7 @@ package final class MasterAdminRoutes: MasterAdminHandler {
 
     package init(core: MasterCore, client: HTTPClient) {
         self.core = core
-        pages = PageRoutes(core: core, survey: PeerSurvey(client: client))
+        pages = PageRoutes(core: core, survey: PeerSurvey(client: client), client: client)
     }
 
     package func show(
@@ -224,13 +224,19 @@ package final class MasterAdminRoutes: MasterAdminHandler {
         let (wanted, overflow) = Int(count).multipliedReportingOverflow(
             by: layout.replication.copies)
         let shortage = core.shortage(for: overflow ? .max : wanted, layout.diskType)
-        if let shortage { return .error(406, shortage, pretty: pretty) }
+        func refusal(_ text: String) -> Reply {
+            Refusal(core.isShortagePassing(in: layout) ? 503 : 406, text).reply(pretty: pretty)
+        }
+        if let shortage { return refusal(shortage) }
         let report = await core.volumeCreator.grow(
             GrowthPlan(
                 layout: layout, constraint: parameters.constraint, volumes: Int(count),
                 preallocate: UInt64(parameters["preallocate"]) ?? 0)
         ) {}
-        if let failure = report.failure { return .error(406, failure, pretty: pretty) }
+        if let failure = report.failure {
+            // A repeated request would add to the volumes that this one has created.
+            return report.copies == 0 ? refusal(failure) : .error(406, failure, pretty: pretty)
+        }
         return .json(pretty: pretty) { $0.object { $0.field("count", report.copies) } }
     }
 

@@ -92,8 +92,11 @@ struct HealthIssues {
                     replication: core.configuration.defaultReplication
                 ).issues
         }
+        let forecasts = SpaceForecast(history: leader.view.history).issues(
+            ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication).usable
+        )
         let all =
-            first + advice.volumes + leader.view.unknownServers + told + unplaced
+            first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }

@@ -1,13 +1,17 @@
+import Access
 import Allocation
 import Cluster
 import ClusterClient
+import HTTPClient
 import Master
 import Model
 import Pages
 import Platform
 import ReplicaControl
 
-/// The page that shows which replicas have a file; it reveals neither content nor name.
+/// The page that shows which replicas have a file.
+///
+/// Its caller has named the cookie, and is admitted and so can get a read token.
 enum FilePage {
     static let form: HTML = """
         <form role="search" action="/ui/file"><label for="fid">File id</label>
@@ -15,7 +19,8 @@ enum FilePage {
         """
 
     static func html(
-        _ core: MasterCore, id text: String, _ checks: FileChecks, _ address: TableQuery
+        _ core: MasterCore, id text: String, _ checks: FileChecks, _ client: HTTPClient,
+        _ address: TableQuery
     )
         async throws(PageFailure) -> HTML
     {
@@ -40,20 +45,49 @@ enum FilePage {
             : verdict(members, wanted: volume.set.wanted)
         // The members of an encoded volume read the same shards, and so are no separate copies.
         if isGood, volume.set.isEncoded { headline = "This erasure-coded file is intact" }
-        var page = StatusPage.frame(core, about: "File \(id)", verdict: headline)
+        var page = StatusPage.frame(core, about: CookieMask.text("File \(id)"), verdict: headline)
         // A refresh would make every replica read the file again.
         (page.isFailure, page.refreshes) = (!isGood, false)
         page.summary = StatusPage.navigation(core, VolumePage.link(id.volume, "Volume "))
-        // A replica's response does not say whether the file is a chunk manifest.
-        if members.contains(where: { if case .there = $0 { true } else { false } }) {
-            page.summary = """
-                <p>If this file was uploaded in chunks, only its manifest was checked. Download \
-                the file to check the chunks.</p>\(page.summary)
-                """
+        let holder = findings.first {
+            if case .there = $0.status.file { $0.role == .member } else { false }
+        }
+        if let server = holder.flatMap({ view.topology.server(at: $0.url) }) {
+            await describe(
+                id, on: server, token: core.policy.readTokens.sign("\(id)"), client, in: &page)
         }
         let body = table(address).html(findings, of: findings.count)
         page.sections = [Page.Section(id: "replicas", title: "Replicas", body: body)]
         return page.html
+    }
+
+    /// Adds what a reader of the file would see, and the link to it.
+    private static func describe(
+        _ id: FileID, on server: ServerNode, token: String?, _ client: HTTPClient,
+        in page: inout Page
+    ) async {
+        let (address, query) = (server.url, token.map { "jwt=\($0)" } ?? "")
+        let response = try? await client.send {
+            var request = ClientRequest(
+                address: address, head: ClientRequest.head("HEAD", "/\(id)?\(query)", to: address))
+            (request.isHead, request.timeout) = (true, .seconds(5))
+            return request
+        }
+        let details = response.flatMap { $0.status == 200 ? FileDetails($0.head) : nil }
+        if details?.isChunked != false {
+            page.summary += """
+                <p>\(details == nil ? "If this file was uploaded in chunks," : "This file is in chunks, and") \
+                only its manifest was checked. Download the file to check the chunks.</p>
+                """
+        }
+        guard let details,
+            let url = PublicURL(server: server.publicURL)?.url(path: "/\(id)", query: query)
+        else { return }
+        page.summary += #"<p><a id="file" href="\#(url)">Open the file</a></p>"#
+        page.facts = [
+            ("Name", details.name.map(PathText.shown) ?? "none"), ("Type", details.type ?? "none"),
+            ("Size", Quantity.size(details.size)),
+        ]
     }
 
     /// Returns the headline for the members' responses, and whether it is good news.
@@ -99,12 +133,15 @@ enum FilePage {
             ])
     }
 
+    /// A replica's error may name the true cookie of a file that was looked up with a wrong one.
     private static func result(_ file: FoundFile) -> HTML {
         switch file {
         case .there: "intact"
         case .missing: "not found"
-        case .unreadable(let reason): "<strong>cannot be read</strong><small>\(reason)</small>"
-        case .unreachable(let reason): "<strong>no response</strong><small>\(reason)</small>"
+        case .unreadable(let reason):
+            "<strong>cannot be read</strong><small>\(CookieMask.text(reason))</small>"
+        case .unreachable(let reason):
+            "<strong>no response</strong><small>\(CookieMask.text(reason))</small>"
         }
     }
 }

@@ -1,5 +1,6 @@
 import Access
 import Bytes
+import HTTPClient
 import HTTPServer
 import Master
 import Pages
@@ -9,6 +10,7 @@ struct PageRoutes {
     let core: MasterCore
     /// The source of the versions in reports and pages.
     let survey: PeerSurvey
+    let client: HTTPClient
     /// The lookups of file ids that the status page has in flight.
     let fileChecks = FileChecks()
 
@@ -33,14 +35,16 @@ struct PageRoutes {
         guard isReading || route == .page || route == .ownPage else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
-        // A replica's error may name the true cookie of a file that was looked up with a wrong one.
-        let showsCookies = route != .filePage && showsCookies
+        let isLookup = route == .filePage
         Task(executorPreference: ListingExecutor.shared) {
             let reply: Reply
             do throws(PageFailure) {
-                reply = .page(200, try await html(route, request), showsCookies: showsCookies)
+                // The lookup masks its own texts, because its link needs the cookie.
+                reply = .page(
+                    200, try await html(route, request), showsCookies: showsCookies || isLookup)
             } catch {
-                reply = .page(error.status, error.html(core), showsCookies: showsCookies)
+                reply = .page(
+                    error.status, error.html(core), showsCookies: showsCookies && !isLookup)
             }
             reply.sendLater(request, exchange)
         }
@@ -61,7 +65,7 @@ struct PageRoutes {
         case .volumePage: return try VolumePage.html(core, id: request.query["id"] ?? "", address)
         case .filePage:
             return try await FilePage.html(
-                core, id: request.query["fid"] ?? "", fileChecks, address)
+                core, id: request.query["fid"] ?? "", fileChecks, client, address)
         default:
             let peers = await survey.versions(core)
             return StatusPage.html(core, address, peers)

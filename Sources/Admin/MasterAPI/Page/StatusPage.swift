@@ -66,6 +66,7 @@ enum StatusPage {
                 page.verdict = "All volumes are in SeaweedFS's shards"
             }
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
+            page.sections.insert(HistoryCharts.section(leader.view.history), at: 0)
             let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
             page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
             page.sections += sections(leader.view, volumes, address, core.advertised)
@@ -150,13 +151,13 @@ enum StatusPage {
         let layouts = topology.shownLayouts
         return [
             Page.Section(
-                id: "volumes", title: "Volumes",
-                body: volumes.html(
-                    topology.found(rows, by: volumes.search), of: rows.count)),
-            Page.Section(
                 id: "collections", title: "Collections",
                 body: Table<CollectionRow>.collections(address).html(
                     collections, of: collections.count)),
+            Page.Section(
+                id: "volumes", title: "Volumes",
+                body: volumes.html(
+                    topology.found(rows, by: volumes.search), of: rows.count)),
             Page.Section(
                 id: "layouts", title: "Volumes by setting",
                 body: Table<Layout>.layouts(address).html(layouts, of: layouts.count)),

@@ -87,7 +87,8 @@ struct RuleSurvey {
                 .note, "\(Advice.count(full.count, "collection", "has", "have")) reached the quota",
                 reasons: reasons.limited,
                 remedy: "New files are refused there. Delete files, or raise the quota: "
-                    + "`weed \(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`")
+                    + "`weed \(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`"
+            ).prominent
         ]
     }
 

@@ -57,6 +57,10 @@ final class AccessSettings: Sendable {
         policy.writeTokens = try Self.keys("jwt.signing", security, 10, replacing: old.writeTokens)
         policy.readTokens = try Self.keys(
             "jwt.signing.read", security, 60, replacing: old.readTokens)
+        policy.readTokens.isCacheable = try security.flag("jwt.signing.read.cacheable") ?? false
+        // A server that forwards an upload relies on the next one to enforce the token's limits.
+        policy.takesPublicUploads =
+            try security.flag(Self.publicUploads) == true && policy.writeTokens.isRequired
         return { self.control.replace(with: policy) }
     }
 
@@ -94,9 +98,14 @@ final class AccessSettings: Sendable {
         return TokenKeys()
     }
 
+    private static let publicUploads = "jwt.signing.public_uploads"
+
     /// The names of the `security.toml` settings that this type reads.
     static let names =
-        ["guard.white_list", "guard.enforce", "access.ui"]
+        [
+            "guard.white_list", "guard.enforce", "access.ui", publicUploads,
+            "jwt.signing.read.cacheable",
+        ]
         + ["jwt.signing", "jwt.signing.read"].flatMap { section in
             ["key", "accepted_keys", "expires_after_seconds", "enforce"].map { "\(section).\($0)" }
         }
@@ -120,6 +129,9 @@ final class AccessSettings: Sendable {
         for (section, keys) in [("", policy.writeTokens), (".read", policy.readTokens)]
         where keys.hasKey && !keys.isRequired {
             lines.append("jwt.signing\(section).enforce is false: tokens are issued, not required")
+        }
+        if (try? security.flag(Self.publicUploads)) == true, !policy.takesPublicUploads {
+            lines.append("\(Self.publicUploads) has no effect until writes require a token")
         }
         if security["grpc.ca"] != nil, policy.isInsecure || policy.hasWhiteList {
             for role in ["master", "volume"]

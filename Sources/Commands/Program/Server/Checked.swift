@@ -46,11 +46,11 @@ enum Checked {
     }
 
     /// Parses a comma-separated list of IP addresses and networks.
-    static func whiteList(_ text: String) throws -> [String] {
+    static func whiteList(_ text: String, flag: String = "whiteList") throws -> [String] {
         let entries = CommaList.items(text)
         if let bad = entries.first(where: { IPNetwork($0) == nil }) {
             throw UsageError(
-                "-whiteList: \"\(bad)\" is not an IP address or network, such as 10.1.2.3, "
+                "-\(flag): \"\(bad)\" is not an IP address or network, such as 10.1.2.3, "
                     + "10.0.0.0/8 or fd00::/8")
         }
         return entries

@@ -35,7 +35,7 @@ struct MasterCommand: Runnable, ServerRunnable {
 
     /// Validates the flags, and returns the settings that they specify.
     func settings() throws -> (ProcessSettings, MasterSettings) {
-        let process = try ProcessSettings(process, idleTimeout: 30)
+        let process = try ProcessSettings(process)
         let directory = master.dir ?? PosixDisk.temporaryDirectory
         return (process, try MasterSettings(master, process, directory: directory))
     }

@@ -186,6 +186,7 @@ extension MasterConfiguration {
     init(_ settings: MasterSettings, _ process: ProcessSettings) {
         self.init(directory: settings.directory)
         host = process.bind
+        (idleSeconds, proxies) = (process.idleSeconds, process.proxies)
         port = settings.ports.http
         advertisedHost = process.address.host
         isAdvertisedExplicitly = process.isAddressGiven

@@ -10,7 +10,7 @@ struct ServerConfiguration: Sendable {
     var volume: VolumeSettings
 
     init(_ flags: ServerCommand) throws {
-        process = try ProcessSettings(flags.process, idleTimeout: flags.store.idleTimeout)
+        process = try ProcessSettings(flags.process)
         // The master list is replaced once the local master's port is known.
         volume = try VolumeSettings(flags.volume, flags.store, masters: .standard)
         let data = volume.directories.map(\.path)

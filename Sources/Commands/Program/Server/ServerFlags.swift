@@ -14,6 +14,8 @@ struct ProcessFlags {
     let metricsIP: String?
     let isLogJSON: Bool
     let accessLog: String?
+    let idleTimeout: Int
+    let trustedProxies: String
     let optionsPath: String?
 
     init(_ flags: FlagReader) {
@@ -66,6 +68,15 @@ struct ProcessFlags {
             reopens it. Default: none.
             """
         ).flatMap { $0.isEmpty ? nil : $0 }
+        idleTimeout = flags.value(
+            "idleTimeout", default: 30,
+            "Seconds that a connection may be idle, or a download paused.")
+        trustedProxies = flags.value(
+            "trustedProxies", default: "",
+            """
+            Comma-separated addresses and networks of reverse proxies. For their requests, the \
+            white list and the logs use the client in X-Forwarded-For.
+            """)
         optionsPath = flags.optionsPath
         flags.takeForeignServerFlags()
     }
@@ -77,7 +88,6 @@ struct StoreFlags {
     let dataCenter: String
     let rack: String
     let hostID: String
-    let idleTimeout: Int
     let sync: SyncChoice
 
     init(_ flags: FlagReader) {
@@ -91,9 +101,6 @@ struct StoreFlags {
             "hostId", default: "",
             "This server's machine, if servers that share it have different addresses. Default: -ip."
         )
-        idleTimeout = flags.value(
-            "idleTimeout", default: 30,
-            "Seconds that a connection may be idle, or a download paused.")
         sync = flags.value(
             "sync", default: .always,
             """

@@ -1,11 +1,13 @@
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
+internal import HTTPServer
 internal import Model
 internal import Needles
 internal import Platform
 internal import Raft
 internal import Security
+internal import Sockets
 internal import Volume
 
 /// The validated settings common to all server commands.
@@ -18,13 +20,14 @@ struct ProcessSettings: Sendable {
     var access: AccessSettings
     /// Seconds a connection may stay idle.
     var idleSeconds: Int
+    var proxies: TrustedProxies
     /// The number of event loop threads.
     var threads: Int
     var metrics: MetricsPort
     /// The path of the access log, if there is one.
     var accessLog: String?
 
-    init(_ flags: ProcessFlags, idleTimeout: Int) throws {
+    init(_ flags: ProcessFlags) throws {
         let ip = flags.ip.map(AdvertisedAddress.bare)
         let listen = flags.bind.map(AdvertisedAddress.bare)
         address = try AdvertisedAddress.choose(flag: ip, bind: listen)
@@ -39,7 +42,11 @@ struct ProcessSettings: Sendable {
             port: try Checked.port(flags.metricsPort, "metricsPort"))
         accessLog = flags.accessLog
         try OutputPath.check(accessLog ?? "", flag: "accessLog")
-        idleSeconds = try Checked.seconds(idleTimeout, "idleTimeout", 1...86_400)
+        idleSeconds = try Checked.seconds(flags.idleTimeout, "idleTimeout", 1...86_400)
+        proxies = TrustedProxies(
+            try Checked.whiteList(flags.trustedProxies, flag: "trustedProxies").compactMap {
+                IPNetwork($0)
+            })
         threads = flags.threads ?? Processors.threads
         guard (1...Processors.threadLimit).contains(threads) else {
             throw UsageError("-threads=\(threads) must be from 1 to \(Processors.threadLimit)")

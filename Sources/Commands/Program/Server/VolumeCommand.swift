@@ -64,7 +64,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
 
     /// Validates the flags.
     func settings() throws -> (ProcessSettings, VolumeSettings) {
-        let process = try ProcessSettings(process, idleTimeout: store.idleTimeout)
+        let process = try ProcessSettings(process)
         return (process, try VolumeSettings(volume, store, masters: masters))
     }
 

@@ -240,6 +240,7 @@ extension VolumeConfiguration {
         access = process.access.control
         masters = settings.masters.addresses
         limits.idleSeconds = process.idleSeconds
+        proxies = process.proxies
         version = Version.text
     }
 }

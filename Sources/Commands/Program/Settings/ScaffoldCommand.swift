@@ -124,12 +124,16 @@ struct ScaffoldCommand: Previewable {
         expires_after_seconds = 10
         # With false, tokens are issued but not required, during a rollout.
         #enforce = false
+        # Accept tokens that only allow an upload from any address, such as a browser's.
+        #public_uploads = true
 
-        # Tokens for reads, with the same settings.
+        # Tokens for reads, which take enforce too.
         [jwt.signing.read]
         key = ""
         accepted_keys = []
         expires_after_seconds = 60
+        # Keep a file's token the same for half of that time, so that browsers can cache its URL.
+        #cacheable = true
 
         [access]
         # Show the volume server's page although there is a write key.

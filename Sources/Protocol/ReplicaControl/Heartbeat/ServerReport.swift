@@ -62,6 +62,7 @@ public struct ServerReport: Sendable, Equatable {
     /// The maximum number of ``savedRecords``.
     package static let savedRecordLimit = 1024
     package var clock = ClockStatus()
+    package var requests: RequestCounts?
 
     /// Creates a report.
     public init(

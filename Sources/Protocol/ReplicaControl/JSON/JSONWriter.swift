@@ -126,6 +126,11 @@ public struct JSONWriter: Sendable {
         value(number)
     }
 
+    /// Writes a field with a list of strings, or nothing if there are none.
+    package mutating func field(_ name: String, unlessEmpty texts: [String]) {
+        if !texts.isEmpty { array(name) { for text in texts { $0.value(text) } } }
+    }
+
     /// Writes a field whose value is an object.
     public mutating func object(_ name: String, _ body: (inout JSONWriter) -> Void) {
         key(name)

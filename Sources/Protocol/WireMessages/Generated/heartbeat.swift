@@ -72,6 +72,9 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var readKeyMarks: [UInt32] = []
     public var problems: [MasterPb_DirectoryProblem] = []
     public var savedRecords: [String: UInt32] = [:]
+    public var requestCount: UInt64 = 0
+    public var errorCount: UInt64 = 0
+    public var latencyCounts: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -126,6 +129,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1023: try reader.read(&readKeyMarks)
         case 1040: try reader.read(&problems)
         case 1050: try reader.read(&savedRecords)
+        case 1060: try reader.read(&requestCount)
+        case 1061: try reader.read(&errorCount)
+        case 1062: try reader.read(&latencyCounts)
         default: reader.keep()
         }
     }
@@ -180,6 +186,9 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1023, readKeyMarks)
         writer.write(1040, problems)
         writer.write(1050, savedRecords)
+        writer.write(1060, requestCount)
+        writer.write(1061, errorCount)
+        writer.write(1062, latencyCounts)
     }
 }
 

@@ -1,0 +1,40 @@
+import Master
+import Model
+import Pages
+
+/// Says when the disks of a type will be full, if that is near.
+struct SpaceForecast {
+    /// A shorter history would turn every large upload into a forecast.
+    static let shortestHistory = 600.0
+    private static let day = 86_400.0, nearDays = 30.0
+
+    let history: ClusterHistory
+
+    /// Returns a note for each disk type, whose room is that of its most common replication.
+    func issues(_ usable: @autoclosure () -> [UsableSpace]) -> [HealthIssue] {
+        guard history.seconds >= Self.shortestHistory else { return [] }
+        var types: Set<String> = []
+        return usable().filter { types.insert($0.diskType).inserted }.compactMap {
+            issue(diskType: $0.diskType, room: Double($0.bytes) * Double($0.replication.copies))
+        }
+    }
+
+    func issue(diskType: String, room: Double) -> HealthIssue? {
+        let daily = history.growth(of: diskType) / history.seconds * Self.day
+        guard room > 0, room <= daily * Self.nearDays else { return nil }
+        let days = room / daily
+        let time =
+            days < 1.5
+            ? Quantity.count(max(1, Int((days * 24).rounded())), "hour")
+            : Quantity.count(Int(days.rounded()), "day")
+        func size(_ bytes: Double) -> String { Quantity.size(UInt64(min(bytes, 1e19))) }
+        return HealthIssue(
+            .note, "The \(DiskTypeName.shown(diskType)) disks will be full in about \(time)",
+            reasons: [
+                "\(size(room)) are usable, and at the rate of the last "
+                    + "\(Quantity.time(Int64(history.seconds))), a day takes \(size(daily))"
+            ],
+            remedy: "Add disks or servers, delete files, or erasure-code full volumes."
+        ).prominent
+    }
+}

@@ -1,0 +1,35 @@
+import Access
+
+extension UploadLimits {
+    /// Reads the limits that an assign wants for its token; `nil` if it names none.
+    init?(_ parameters: Parameters, count: UInt64, keys: @autoclosure () -> TokenKeys)
+        throws(ParameterError)
+    {
+        let (flag, size, types) = (
+            parameters["uploadOnly"], parameters["maxBytes"], parameters["types"]
+        )
+        guard !(flag.isEmpty || flag == "false") || !size.isEmpty || !types.isEmpty else {
+            return nil
+        }
+        func require(_ condition: Bool, _ text: String) throws(ParameterError) {
+            guard condition else { throw ParameterError(description: text) }
+        }
+        self.init(maxBytes: UInt64(size))
+        try require(
+            flag.isEmpty || flag == "true",
+            "uploadOnly must be true, which maxBytes and types imply")
+        try require(size.isEmpty || maxBytes != nil, "maxBytes must be a number of bytes")
+        try require(count == 1, "a token with limits is for one file: leave out count")
+        try require(
+            keys().isRequired,
+            "limits need write tokens: set and enforce jwt.signing.key in security.toml")
+        guard !types.isEmpty else { return }
+        let patterns = parameters.all("types").flatMap { $0.split { ", ".contains($0) } }.map(
+            String.init)
+        try require(
+            (1...Self.typeLimit).contains(patterns.count) && patterns.allSatisfy(Self.isPattern),
+            "types must be up to \(Self.typeLimit) content types, such as image/png,video/*; write + as %2B"
+        )
+        self.types = patterns
+    }
+}

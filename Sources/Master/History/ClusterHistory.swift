@@ -1,0 +1,95 @@
+package import ReplicaControl
+
+/// The requests and the disk space of the last 24 hours, as far as this master has led in them.
+///
+/// The history has one entry of about 500 bytes for each minute, and is never stored.
+package struct ClusterHistory: Sendable {
+    /// What happened in one minute, or in several that were joined.
+    package struct Period: Sendable {
+        /// The number of the first minute, counted from the first sample.
+        package let minute: Int
+        /// The time that the samples cover.
+        package fileprivate(set) var seconds = 0.0
+        package fileprivate(set) var counts = RequestCounts()
+        package fileprivate(set) var freeBytes = 0.0
+        /// The bytes by which the disks have filled, by disk type.
+        fileprivate var growth: [String: Double] = [:]
+    }
+
+    /// The disks of one type on one server.
+    struct Disk: Hashable {
+        let server: String
+        let type: String
+    }
+
+    package static let minuteLimit = 24 * 60
+    /// A longer pause between two samples means that this master did not lead, or did not run.
+    private static let longestPause = Duration.seconds(60)
+
+    private var minutes: [Period] = []
+    private var origin: ContinuousClock.Instant?
+    private var last: (at: ContinuousClock.Instant, disks: [Disk: DiskSpace])?
+    private var unsampled = RequestCounts()
+
+    static func disks(in topology: Topology) -> [Disk: DiskSpace] {
+        var disks: [Disk: DiskSpace] = [:]
+        for server in topology.servers.values {
+            for (type, space) in server.diskSpace {
+                disks[Disk(server: server.id, type: type)] = space
+            }
+        }
+        return disks
+    }
+
+    mutating func add(_ counts: RequestCounts) { unsampled.add(counts) }
+
+    /// Files the requests and the change of space since the previous sample.
+    mutating func sample(_ disks: [Disk: DiskSpace], at now: ContinuousClock.Instant) {
+        let (origin, counts) = (origin ?? now, exchange(&unsampled, with: RequestCounts()))
+        self.origin = origin
+        guard let before = exchange(&last, with: (now, disks)), before.at < now,
+            now - before.at <= Self.longestPause
+        else { return }
+        let minute = max(minutes.last?.minute ?? 0, Int((now - origin) / .seconds(60)))
+        minutes.removeFirst(minutes.prefix { $0.minute <= minute - Self.minuteLimit }.count)
+        var period = minutes.last?.minute == minute ? minutes.removeLast() : Period(minute: minute)
+        period.seconds += (now - before.at) / .seconds(1)
+        period.counts.add(counts)
+        period.freeBytes = disks.values.reduce(0) { $0 + Double($1.free) }
+        for (disk, space) in disks {
+            // A server or disk that comes or goes is no growth. The size of a ZFS dataset wavers.
+            guard let old = before.disks[disk],
+                max(old.total, space.total) - min(old.total, space.total) <= space.total / 1000
+            else { continue }
+            period.growth[disk.type, default: 0] += Double(old.free) - Double(space.free)
+        }
+        minutes.append(period)
+    }
+
+    /// The number of minutes from the oldest entry to the newest.
+    package var minuteSpan: Int { (minutes.last?.minute ?? -1) + 1 - (minutes.first?.minute ?? 0) }
+
+    /// The time that all samples cover.
+    package var seconds: Double { minutes.reduce(0) { $0 + $1.seconds } }
+
+    /// Returns the bytes by which the disks of a type have filled in ``seconds``.
+    package func growth(of diskType: String) -> Double {
+        minutes.reduce(0) { $0 + ($1.growth[diskType] ?? 0) }
+    }
+
+    /// Joins the minutes into at most `limit` periods of equal length, with `nil` for each gap.
+    package func periods(limit: Int) -> [Period?] {
+        guard let first = minutes.first?.minute else { return [] }
+        let length = (minuteSpan - 1) / limit + 1
+        var periods = [Period?](repeating: nil, count: (minuteSpan - 1) / length + 1)
+        for one in minutes {
+            let index = (one.minute - first) / length
+            var period = periods[index] ?? Period(minute: one.minute)
+            period.seconds += one.seconds
+            period.counts.add(one.counts)
+            period.freeBytes = one.freeBytes
+            periods[index] = period
+        }
+        return periods
+    }
+}
