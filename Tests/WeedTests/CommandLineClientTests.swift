@@ -69,7 +69,8 @@ struct CommandLineClientTests {
         func names(_ pattern: String) throws -> [String] {
             try FileTree(root.path, pattern: pattern).map { entry in
                 switch entry {
-                case .file(let path): String(path.dropFirst(root.path.count + 1))
+                case .file(let path), .directory(let path):
+                    String(path.dropFirst(root.path.count + 1))
                 case .unreadable(let path, _): "unreadable \(path)"
                 }
             }

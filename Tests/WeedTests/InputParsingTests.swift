@@ -27,7 +27,7 @@ struct InputParsingTests {
     @Test func anEmptyAddressIsNotEveryAddress() throws {
         let command = try Line.read(
             ServerCommand.self, ["server", "-ip=127.0.0.1", "-ip.bind=", "-metricsIp="])
-        let settings = try ProcessSettings(command.process, idleTimeout: 1)
+        let settings = try ProcessSettings(command.process)
         #expect([settings.bind, settings.metrics.host] == ["127.0.0.1", "127.0.0.1"])
     }
 }

@@ -1,6 +1,7 @@
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
+internal import Glibc
 internal import Model
 
 /// `weed cluster`: reports the health of the cluster.
@@ -27,13 +28,32 @@ enum ClusterCommand {
                 """, Status.init)
 
         let admin: AdminFlags
+        let watches: Bool
 
-        init(_ flags: FlagReader) { admin = AdminFlags(flags) }
+        init(_ flags: FlagReader) {
+            admin = AdminFlags(flags)
+            watches = flags.commandLineOnly {
+                $0.isOn("watch", "Show the status every 2 s, until interrupted.")
+            }
+        }
 
         /// The maximum size of the report, which has a few hundred bytes per volume server.
         private static let responseLimit = 64 << 20
 
         func run() throws {
+            guard watches else { return try show(through: Terminal.out) }
+            let clearing =
+                admin.format == .text && isatty(STDOUT_FILENO) == 1 ? "\u{1b}[H\u{1b}[J" : ""
+            while Terminal.outputFailure == nil {
+                var parts: [String] = []
+                let result = Result { try show { parts.append($0) } }
+                Terminal.out(clearing + parts.joined(separator: "\n") + "\n")
+                if case .failure(let error) = result { Terminal.error("weed: \(error)") }
+                sleep(2)
+            }
+        }
+
+        private func show(through print: (String) -> Void) throws {
             let masters = admin.masters
             let response = try ClusterClient.with(
                 masters: masters, responseLimit: Status.responseLimit
@@ -55,13 +75,13 @@ enum ClusterCommand {
                     client async throws(CommandFailure) in
                     await VersionProbe.complete(report, client)
                 }
-                Terminal.out(completed.text)
+                print(completed.text)
                 let tls = try ClusterClient.with(masters: masters) {
                     client async throws(CommandFailure) in
                     await TLSReport.table(for: report, client)
                 }
-                if let tls { Terminal.out("\n" + tls) }
-            case .json: Terminal.out(response.fullText)
+                if let tls { print("\n" + tls) }
+            case .json: print(response.fullText)
             }
             let count = report.troubles.count { !$0.isNote }
             guard count == 0 else {

@@ -10,7 +10,8 @@ internal import WireMessages
 enum CollectionCommand {
     static let command = Command(
         "collection", "List or delete collections, and set their rules.",
-        commands: [List.command, SetRuleCommand.command, RulesCommand.command, Delete.command])
+        commands: [List.command, SetRuleCommand.command, RulesCommand.command, Delete.command]
+    ).accepting(["get": RulesCommand.command])
 
     /// `weed collection list`.
     struct List: Runnable {

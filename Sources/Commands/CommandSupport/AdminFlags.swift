@@ -30,7 +30,8 @@ private struct GivenAddress: FlagValue {
 extension FlagReader {
     /// Reads an optional flag that names a volume server.
     package func node(_ name: String, _ help: String) -> PeerAddress? {
-        optional(name, as: GivenAddress.self, help)?.address
+        advise(on: name, "Write the server with its port, such as 127.0.0.1:8080.")
+        return optional(name, as: GivenAddress.self, help)?.address
     }
 }
 
@@ -65,6 +66,7 @@ extension MasterList: FlagValue {
         _ flags: FlagReader, alias: String? = "server", isNeeded: Bool = true,
         isDestructive: Bool = false
     ) {
+        flags.advise(on: "master", "Write each master with its port, such as 127.0.0.1:9333.")
         let given: MasterList? = flags.optional(
             "master", or: alias,
             "Comma-separated host:port of one or more masters. Default: those in /etc/weed, else "

@@ -1,6 +1,7 @@
 internal import Dispatch
 internal import Glibc
 internal import Platform
+internal import Synchronization
 
 /// Removes a command's temporary files when SIGINT, SIGTERM or SIGHUP ends it.
 package enum InterruptCleanup {
@@ -9,16 +10,7 @@ package enum InterruptCleanup {
     /// Call this before starting any thread, so that all threads inherit the signal mask.
     /// `beforeExit` runs on another thread, while the command still does.
     package static func install(beforeExit: @escaping @Sendable () -> Void = {}) {
-        var signals = sigset_t()
-        unsafe sigemptyset(&signals)
-        for number in [SIGINT, SIGTERM, SIGHUP] {
-            var action = sigaction()
-            unsafe sigaction(number, nil, &action)
-            // Leave ignored signals alone, such as SIGHUP under `nohup`.
-            let isDefault = unsafe action.__sigaction_handler.sa_handler == nil
-            if isDefault { unsafe sigaddset(&signals, number) }
-        }
-        unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)
+        let signals = blockSignals()
         DispatchQueue(label: "weed.interrupt").async { [signals] in
             var (signals, received) = (signals, CInt(0))
             while unsafe sigwait(&signals, &received) != 0 {}
@@ -29,5 +21,48 @@ package enum InterruptCleanup {
                 raise(received)
             }
         }
+    }
+
+    /// Runs `body`, which the first signal only asks to `stop`; the signal takes effect afterwards.
+    ///
+    /// Another signal ends the process at once, unless it is within a second: `timeout` sends two.
+    package static func finishing(stop: @escaping @Sendable () -> Void, _ body: () throws -> Void)
+        throws
+    {
+        let signals = blockSignals()
+        let first = Atomic<CInt>(0)
+        @Sendable func end(by number: CInt) {
+            var signals = signals
+            unsafe pthread_sigmask(SIG_UNBLOCK, &signals, nil)
+            raise(number)
+        }
+        DispatchQueue(label: "weed.interrupt").async {
+            var (signals, received) = (signals, CInt(0))
+            while unsafe sigwait(&signals, &received) != 0 {}
+            first.store(received, ordering: .sequentiallyConsistent)
+            stop()
+            let patient = ContinuousClock.now + .seconds(1)
+            while unsafe sigwait(&signals, &received) != 0 || ContinuousClock.now < patient {}
+            end(by: received)
+        }
+        let result = Result(catching: body)
+        let number = first.load(ordering: .sequentiallyConsistent)
+        guard number != 0 else { return try result.get() }
+        if case .failure(let error) = result { Terminal.error("weed: \(error)") }
+        end(by: number)
+    }
+
+    private static func blockSignals() -> sigset_t {
+        var signals = sigset_t()
+        unsafe sigemptyset(&signals)
+        for number in [SIGINT, SIGTERM, SIGHUP] {
+            var action = sigaction()
+            unsafe sigaction(number, nil, &action)
+            // Leave ignored signals alone, such as SIGHUP under `nohup`.
+            let isDefault = unsafe action.__sigaction_handler.sa_handler == nil
+            if isDefault { unsafe sigaddset(&signals, number) }
+        }
+        unsafe pthread_sigmask(SIG_BLOCK, &signals, nil)
+        return signals
     }
 }

@@ -9,6 +9,7 @@ package enum OutputFormat: String, CaseIterable, FlagValue {
 
     /// Reads the `-o` flag.
     package init(_ flags: FlagReader, default format: OutputFormat = .text) {
+        flags.accept("json", for: "o", value: "json")
         self = flags.value("o", default: format, "Output format. JSON field names are stable.")
     }
 

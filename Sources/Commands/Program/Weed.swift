@@ -1,3 +1,4 @@
+internal import ClusterCommands
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
@@ -26,20 +27,25 @@ package enum Weed {
             """,
         commands: CommandSet.all,
         absent: [
-            "filer": "the filer is not supported",
-            "s3": "the S3 gateway is not supported",
-            "mount": "mounting is not supported",
+            "filer": "the filer is not supported; \(filerAdvice)",
+            "s3": "the S3 gateway is not supported; \(filerAdvice)",
+            "mount": "mounting is not supported; \(filerAdvice)",
             "health": "use `weed status`",
             "member": "use `weed raft` to list, add or remove masters",
             "node": "`weed status` lists the servers, and `weed drain` empties one",
             "bucket": "use `weed collection`",
             "snapshot": "use `weed backup` and `weed restore`",
             "ls": "use `weed collection list`, `weed volume list` or `weed volume files`",
+            "cp": "use `weed upload` and `weed download`",
+            "sync": "use `weed upload -dir -list` and `weed download -dir -list`",
             "rm": "use `weed delete`",
             "shell":
                 "use `weed cluster`, `weed volume`, `weed collection` and `weed drain`; the "
                 + "SeaweedFS shell also works with these servers",
-        ])
+        ]
+    ).accepting(ClusterCommandSet.synonyms)
+
+    private static let filerAdvice = "SeaweedFS's own runs on weed, see docs/operations/filer.md"
 
     /// Runs the command line and exits.
     ///

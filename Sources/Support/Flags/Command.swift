@@ -50,6 +50,8 @@ public struct Command: Sendable {
     public private(set) var original: String?
     /// Unsupported SeaweedFS commands, each with an explanation.
     private let absent: [String: String]
+    /// The subcommands under the names that other tools have for them, which no help lists.
+    private var synonyms: [String: Command] = [:]
     private let make: (@Sendable (FlagReader) -> any Runnable)?
 
     /// Creates a runnable command; if its first argument names a subcommand, that runs instead.
@@ -91,7 +93,14 @@ extension Command {
         return listed.filter { names.insert($0.name).inserted }
     }
 
-    subscript(name: String) -> Command? { listed.first { $0.name == name } }
+    subscript(name: String) -> Command? { listed.first { $0.name == name } ?? synonyms[name] }
+
+    /// Returns this command with further names for subcommands.
+    public func accepting(_ synonyms: [String: Command]) -> Command {
+        var command = self
+        command.synonyms = synonyms
+        return command
+    }
 
     /// Returns this command for a second place in the tree; `parent` is the full name of the first.
     public func alias(from parent: String) -> Command {
@@ -179,7 +188,7 @@ extension Command {
             let next = place + 1
             if !arguments[place].contains("="), next < arguments.count,
                 !arguments[next].hasPrefix("-"),
-                !commands.contains(where: { $0.name == arguments[next] })
+                self[arguments[next]] == nil
             {
                 place += 1
             }

@@ -58,6 +58,7 @@ public final class FlagReader {
     private var isLocal = false, isFileInherited = false
     private var isCommandLineOnly = false
     private var synonyms: [String: [String]] = [:]
+    private var advice: [String: String] = [:]
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
     init(_ arguments: [String], _ sources: FlagSources = .none) {
@@ -172,6 +173,17 @@ extension FlagReader {
     public func accept(_ synonym: String, for name: String) {
         synonyms[name, default: []].append(synonym)
     }
+
+    /// Accepts the switch `word` for `-name=value`; call this before reading the flag.
+    public func accept(_ word: String, for name: String, value: String) {
+        for place in words.indices
+        where words[place].flag?.name == word && words[place].flag?.value == nil {
+            words[place] = Word(text: words[place].text, flag: (name, value))
+        }
+    }
+
+    /// Adds a sentence to the error for an invalid value of the flag `name`, or for that missing argument.
+    public func advise(on name: String, _ text: String) { advice[name] = text }
 
     /// Returns this machine's own default for a flag, or `nil` if it has none.
     ///
@@ -335,6 +347,9 @@ extension FlagReader {
                 let others = Value.choices.dropLast().map { "'\($0)'" }.joined(separator: ", ")
                 problem += ". Please provide one of \(others) or '\(end)'."
             }
+            if let text = advice[entry.names[0]] {
+                problem += (problem.hasSuffix(".") ? " " : ". ") + text
+            }
             reject(problem, found)
         }
         return last
@@ -443,7 +458,9 @@ extension FlagReader {
 
     /// The error about missing or unexpected arguments, if any.
     var mismatch: String? {
-        if let first = missing.first { return "Missing expected argument '\(first)'" }
+        if let first = missing.first {
+            return "Missing expected argument '\(first)'" + (advice[first].map { ". \($0)" } ?? "")
+        }
         let rest = words.indices.filter { !words[$0].isTaken }
         if let odd = rest.first(where: { !isFreeArgument($0) }) {
             return "Unknown option '\(words[odd].text)'"

@@ -1,5 +1,14 @@
 /// Suggests corrections for misspelled flags and commands.
 package enum Spelling {
+    /// What other programs call some flags, which no similar spelling would lead to.
+    private static let otherNames = [
+        "data": ["dir", "mdir"], "datadir": ["dir", "mdir"], "data-dir": ["dir", "mdir"],
+        "directory": ["dir", "mdir"], "path": ["dir", "mdir"], "output": ["to", "o"],
+        "out": ["to", "o"],
+        "bucket": ["collection"], "host": ["ip", "master"], "resume": ["list"],
+        "continue": ["list"],
+    ]
+
     /// Returns the error message for an unknown flag, with a suggestion if there is one.
     static func hint(unknown name: String, known: [String]) -> String {
         let sameEnding = known.filter { $0.hasSuffix(".\(name)") }
@@ -7,7 +16,10 @@ package enum Spelling {
             let all = sameEnding.map { "-\($0)" }.joined(separator: " or ")
             return "unknown flag -\(name); did you mean \(all)?"
         }
-        guard let near = nearest(to: name, in: known) else { return "unknown flag -\(name)" }
+        let meant = otherNames[name.lowercased()]?.first(where: known.contains)
+        guard let near = meant ?? nearest(to: name, in: known) else {
+            return "unknown flag -\(name)"
+        }
         return "unknown flag -\(name); did you mean -\(near)?"
     }
 

@@ -30,12 +30,16 @@ package struct ChunkReader {
     /// Opens a regular file or, with `takesPipes`, a pipe or device.
     ///
     /// If `chunkBytes` is `nil`, the input is not split.
-    package init(_ path: String, chunkBytes: UInt64?, takesPipes: Bool) async throws(ClusterError) {
+    package init(
+        _ path: String, chunkBytes: UInt64?, takesPipes: Bool, patience: Patience = Patience()
+    ) async throws(ClusterError) {
         self.chunkBytes = chunkBytes
         name = ChunkReader.name(of: path)
         self.path = path == ChunkReader.standardInput ? "standard input" : path
         if takesPipes, try ChunkReader.size(of: path) == nil {
-            let pipe = try await FileThreads.run { () throws(ClusterError) in try SourcePipe(path) }
+            let pipe = try await FileThreads.run { () throws(ClusterError) in
+                try SourcePipe(path, patience)
+            }
             source = .pipe(pipe)
             modified = time(nil)
         } else {

@@ -1,7 +1,6 @@
 internal import HTTPClient
 internal import Model
 internal import ReplicaControl
-internal import Synchronization
 
 /// The placement options of an assign request.
 package struct UploadOptions: Sendable, Equatable {
@@ -69,7 +68,7 @@ package struct Locations: Sendable, Equatable {
 extension ClusterClient {
     /// Requests `count` file ids in one volume.
     ///
-    /// Retries for up to ``timeoutSeconds`` while the master creates volumes.
+    /// Waits while the master creates volumes, or servers restart.
     package func assign(_ uploadOptions: UploadOptions, count: Int = 1) async throws(ClusterError)
         -> Assignment
     {
@@ -81,23 +80,11 @@ extension ClusterClient {
             var cause: Reported<CauseName>?
         }
         let what = "assigning a file id"
-        // An impossible replication is retried only briefly, in case servers are still starting.
-        let refusalDeadline = ContinuousClock.now + .seconds(ClusterClient.quietSeconds)
-        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
+        var wait = Patience.Wait(for: "a file id", self)
         while true {
-            let response: Response
-            let master: String
-            do throws(ClusterError) {
-                (response, master) = try await askMaster(
-                    what, "/dir/assign?\(uploadOptions.query(count: count))")
-            } catch {
-                // With several masters, the outage may end with the next election.
-                guard masters.count > 1, case .noMaster = error,
-                    .now + ClusterClient.pause < deadline
-                else { throw error }
-                try? await Task.sleep(for: ClusterClient.pause)
-                continue
-            }
+            let (response, master) = try await askMaster(
+                what, "/dir/assign?\(uploadOptions.query(count: count))", &wait,
+                expectsMaster: masters.count > 1)
             guard let reply = response.decoded(Reply.self) else {
                 throw response.undecodable(what, from: master)
             }
@@ -108,31 +95,34 @@ extension ClusterClient {
                     fid: fid, url: url, publicURL: reply.publicUrl ?? url,
                     token: response.head.header("authorization"))
             }
-            let seconds = min(response.head.header("retry-after").flatMap(Int.init) ?? 1, 5)
-            let next = ContinuousClock.now + .milliseconds(max(200, seconds * 500))
+            let error = ClusterError.refused(
+                what: what, address: master, status: response.status, text: response.errorMessage)
+            // An impossible replication is retried only briefly, in case servers are still starting.
             let isRefused = reply.cause.map { $0 == .refused } ?? false
-            guard [502, 503].contains(response.status),
-                next < (isRefused ? refusalDeadline : deadline)
-            else {
-                throw .refused(
-                    what: what, address: master, status: response.status,
-                    text: response.errorMessage)
+            guard error.isPassing, !isRefused || wait.elapsed < Patience.quietTime else {
+                throw error
             }
-            reportWait(response.errorMessage, until: deadline)
-            try? await Task.sleep(until: next, clock: .continuous)
+            try await wait.pause(after: error)
         }
     }
 
-    /// Seconds of waiting for a file id after which the reason is printed.
-    private static let quietSeconds: Int64 = 3
-    private static let hasReportedWait = Atomic(false)
-
-    /// Prints, once per process, why no file id has been assigned yet.
-    private func reportWait(_ reason: String, until deadline: ContinuousClock.Instant) {
-        guard deadline - .now < .seconds(Self.timeoutSeconds - Self.quietSeconds),
-            !Self.hasReportedWait.exchange(true, ordering: .relaxed)
-        else { return }
-        console?.notice("waiting up to \(Self.timeoutSeconds) s for a file id: \(reason)")
+    /// Asks the masters until one responds, if one has before or `expectsMaster`.
+    private func askMaster(
+        _ what: String, _ path: String, _ wait: inout Patience.Wait, expectsMaster: Bool = false
+    ) async throws(ClusterError) -> (Response, String) {
+        while true {
+            do throws(ClusterError) {
+                let (response, master) = try await askMaster(what, path)
+                // A proxy in front of the masters answers for them while they are away.
+                guard response.status > 500,
+                    response.head.header("content-type") != "application/json"
+                else { return (response, master) }
+                throw response.undecodable(what, from: master)
+            } catch {
+                guard error.isPassing, expectsMaster || patience.hasContact else { throw error }
+                try await wait.pause(after: error)
+            }
+        }
     }
 
     /// Looks up the volume servers that store a file.
@@ -151,12 +141,12 @@ extension ClusterClient {
         let what = "looking up \(fid)"
         let read = forReading ? "&read=yes" : ""
         let path = "/dir/lookup?fileId=\(fid.queryEscaped)\(read)"
-        let deadline = ContinuousClock.now + .seconds(ClusterClient.timeoutSeconds)
-        var (response, master) = try await askMaster(what, path)
+        var wait = Patience.Wait(for: "the location of a file", self)
+        var (response, master) = try await askMaster(what, path, &wait)
         // A new leader responds with 503 until it has heard from its volume servers.
-        while response.status == 503, .now + ClusterClient.pause < deadline {
-            try? await Task.sleep(for: ClusterClient.pause)
-            (response, master) = try await askMaster(what, path)
+        while [502, 503].contains(response.status) {
+            try await wait.pause(after: response.undecodable(what, from: master))
+            (response, master) = try await askMaster(what, path, &wait)
         }
         guard let reply = response.decoded(Reply.self) else {
             throw response.undecodable(what, from: master)
@@ -173,23 +163,7 @@ extension ClusterClient {
 
     /// Returns the response headers of a file without transferring it, or throws if it is missing.
     package func head(_ fid: String) async throws(ClusterError) -> Response {
-        var last = ClusterError.badFileID(fid)
-        guard (try? FileID(fid)) != nil else { throw last }
-        let what = "checking \(fid)"
-        let locations = try await locate(fid, forReading: true)
-        for url in locations.urls {
-            var request = ClusterRequest(url, "/\(fid)", method: "HEAD")
-            request.authorize(locations.token)
-            do throws(ClusterError) {
-                let response = try await ask(what, request)
-                if response.status == 200 { return response }
-                let text = response.status == 404 ? "no such file" : response.errorMessage
-                last = .refused(what: what, address: url, status: response.status, text: text)
-            } catch {
-                last = error
-            }
-        }
-        throw last
+        try await FileReader(self).head(fid)
     }
 
     /// Deletes a file with its chunks, and returns the size that the server reports.

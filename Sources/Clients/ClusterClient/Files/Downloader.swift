@@ -1,3 +1,4 @@
+internal import Glibc
 internal import HTTPClient
 package import Model
 package import Platform
@@ -9,6 +10,7 @@ package final class Downloader: Sendable {
     private static let nameLimit = 255
 
     private let cluster: ClusterClient
+    private let reader: FileReader
     private let directory: String
     private let progress: (any ProgressMeter)?
     /// Whether a server keeps its data in the directory, so that no file may be overwritten.
@@ -18,7 +20,7 @@ package final class Downloader: Sendable {
 
     /// Creates a downloader that saves to `directory`, and reports bytes to `progress`.
     package init(cluster: ClusterClient, directory: String, progress: (any ProgressMeter)?) {
-        self.cluster = cluster
+        (self.cluster, reader) = (cluster, FileReader(cluster))
         self.directory =
             directory.count > 1 && directory.hasSuffix("/")
             ? String(directory.dropLast()) : directory
@@ -31,11 +33,40 @@ package final class Downloader: Sendable {
         do throws(ClusterError) {
             let (file, head) = try await download(fid)
             let name = claim(head, fid)
+            let replaces = PosixDisk().exists("\(directory)/\(name)")
             try file.finish(as: name)
+            if replaces { cluster.console?.notice("replaced \(directory)/\(name)") }
             return .success("\(directory)/\(name)")
         } catch {
             return .failure(error)
         }
+    }
+
+    /// Fetches one file to `path`, which may be a pipe or device, or `-` for standard output.
+    package func fetch(_ fid: String, to path: String) async throws(ClusterError) {
+        guard path != "-" else {
+            _ = try await reader.download(
+                fid,
+                into: TargetFile(
+                    stream: STDOUT_FILENO, named: "standard output", progress: progress))
+            return
+        }
+        var status = stat()
+        guard unsafe lstat(PathText.path(path), &status) == 0, status.st_mode & S_IFMT != S_IFREG
+        else {
+            let name = PathText.components(path).last ?? path
+            let parent = String(decoding: path.utf8.dropLast(name.utf8.count), as: UTF8.self)
+            let file = try TargetFile(in: parent.isEmpty ? "." : parent, progress: progress)
+            _ = try await reader.download(fid, into: file)
+            return try file.finish(as: name)
+        }
+        // Opening empties the target of a link, which a wrong id must not cause.
+        _ = try await reader.head(fid)
+        let stream = unsafe Glibc.open(PathText.path(path), O_WRONLY | O_TRUNC | O_CLOEXEC)
+        guard stream >= 0 else { throw .local(path, code: errno) }
+        defer { close(stream) }
+        _ = try await reader.download(
+            fid, into: TargetFile(stream: stream, named: path, progress: progress))
     }
 
     /// Returns the path under which ``fetch(_:)`` would save a file.
@@ -52,26 +83,8 @@ package final class Downloader: Sendable {
     private func download(
         _ fid: String
     ) async throws(ClusterError) -> (file: TargetFile, head: ResponseHead) {
-        do { _ = try FileID(fid) } catch { throw ClusterError.badFileID(fid) }
-        let locations = try await cluster.locate(fid, forReading: true)
-        let what = "downloading \(fid)"
-        var failure = ClusterError.badFileID(fid)
-        for url in locations.urls {
-            var request = ClusterRequest(url, "/\(fid)")
-            request.authorize(locations.token)
-            do throws(ClusterError) {
-                let file = try TargetFile(in: directory, progress: progress)
-                let response = try await cluster.save(what, request, in: file)
-                if response.status == 200 { return (file, response.head) }
-                failure = .refused(
-                    what: what, address: url, status: response.status,
-                    text: response.status == 404 ? "no such file" : response.errorMessage)
-            } catch {
-                if case .local = error { throw error }
-                failure = error
-            }
-        }
-        throw failure
+        let file = try TargetFile(in: directory, progress: progress)
+        return (file, try await reader.download(fid, into: file))
     }
 
     /// Reserves and returns the file name under which a download is saved.

@@ -113,16 +113,20 @@ package struct UploadBody: Sendable {
     }
 
     /// Creates a single-part body with a file name and an optional content type.
-    package init(_ content: Content, name: String, mime: String? = nil) {
+    package init(_ content: Content, name: String, mime: String? = nil, isExact: Bool = false) {
         let boundary =
             "weed-\(UInt64.random(in: .min ... .max))-\(UInt64.random(in: .min ... .max))"
         var text = "--\(boundary)\r\nContent-Disposition: form-data; name=\"file\"; "
         text += UploadBody.parameter(name) + "\r\n"
         if let mime { text += "Content-Type: \(mime)\r\n" }
+        // A server rotates no picture that has this header.
+        if isExact { text += "Idempotency-Key: \(boundary)\r\n" }
         head = ByteBuffer(string: text + "\r\n")
         tail = ByteBuffer(string: "\r\n--\(boundary)--\r\n")
         self.content = content
-        isJPEG = mime == nil && [".jpg", ".jpeg"].contains(where: name.lowercased().hasSuffix)
+        isJPEG =
+            !isExact && mime == nil
+            && [".jpg", ".jpeg"].contains(where: name.lowercased().hasSuffix)
         contentType = "multipart/form-data; boundary=\(boundary)"
     }
 

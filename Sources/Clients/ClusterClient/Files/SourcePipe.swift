@@ -10,9 +10,13 @@ final class SourcePipe: Sendable {
     /// Remembers the end of input, because a terminal reports it only once and then blocks again.
     private let hasEnded = Atomic(false)
 
-    init(_ path: String) throws(ClusterError) {
+    private let patience: Patience
+
+    init(_ path: String, _ patience: Patience) throws(ClusterError) {
+        self.patience = patience
         let isInput = path == ChunkReader.standardInput
-        let opened = isInput ? dup(STDIN_FILENO) : unsafe open(PathText.path(path), O_RDONLY)
+        let opened =
+            isInput ? dup(STDIN_FILENO) : unsafe open(PathText.path(path), O_RDONLY | O_NONBLOCK)
         guard opened >= 0 else { throw .local(path, code: errno) }
         self.path = isInput ? "standard input" : path
         descriptor = opened
@@ -24,6 +28,9 @@ final class SourcePipe: Sendable {
     func read(_ count: Int) throws(ClusterError) -> ByteBuffer {
         var buffer = ByteBuffer()
         while buffer.readableBytes < count, !hasEnded.load(ordering: .relaxed) {
+            guard !patience.isStopped else { throw .interrupted }
+            var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+            guard unsafe poll(&input, 1, 100) > 0 else { continue }
             let wanted = min(count - buffer.readableBytes, SourceFile.pieceBytes)
             var code: CInt = 0
             let got = unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: wanted) {
@@ -33,10 +40,7 @@ final class SourcePipe: Sendable {
             }
             switch code {
             case 0: if got == 0 { hasEnded.store(true, ordering: .relaxed) }
-            case EINTR: continue
-            case EAGAIN:
-                var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-                _ = unsafe poll(&input, 1, -1)
+            case EINTR, EAGAIN: continue
             default: throw .local(path, code: code)
             }
         }

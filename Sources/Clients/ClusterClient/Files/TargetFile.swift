@@ -2,13 +2,16 @@ package import Bytes
 internal import Glibc
 internal import HTTPClient
 internal import Platform
-internal import Sockets
 internal import Synchronization
 
 /// A local file that is being downloaded, which gets its name only when it is complete.
 package final class TargetFile: Sendable {
     private let directory: String
-    private let file: PendingFile
+    /// The file, or `nil` for a stream, which cannot take back what it has got.
+    private let file: PendingFile?
+    let descriptor: CInt
+    /// The number of bytes written, and the ETag of the version that they belong to.
+    private let state = Mutex<(length: UInt64, tag: String?, isCounted: Bool)>((0, nil, false))
     private let progress: (any ProgressMeter)?
 
     /// Creates a directory and its parents if necessary, and checks that it is writable.
@@ -23,116 +26,81 @@ package final class TargetFile: Sendable {
         _ = try TargetFile(in: directory)
     }
 
-    /// Makes a new file in `directory`; `progress` counts its bytes.
-    package init(in directory: String, progress: (any ProgressMeter)? = nil) throws(ClusterError) {
-        self.progress = progress
-        self.directory = directory
+    /// Makes a new file in `directory`, or in its descriptor `parent`; `progress` counts its bytes.
+    package init(in directory: String, at parent: CInt? = nil, progress: (any ProgressMeter)? = nil)
+        throws(ClusterError)
+    {
+        let file: PendingFile
         do {
-            file = try PendingFile(in: directory)
+            file = try PendingFile(in: parent == nil ? directory : ".", at: parent ?? AT_FDCWD)
         } catch {
             throw .local(directory, code: error.code)
         }
+        (self.directory, self.file, self.progress) = (directory, file, progress)
+        descriptor = file.descriptor
     }
 
-    /// Adds the file's length to the total of the progress meter.
-    func expect(_ bytes: UInt64) { progress?.addToTotal(bytes) }
+    /// Writes to an open stream, which stays open.
+    init(stream: CInt, named name: String, progress: (any ProgressMeter)?) {
+        (directory, file, descriptor, self.progress) = (name, nil, stream, progress)
+    }
+
+    var length: UInt64 { state.withLock { $0.length } }
+
+    /// The headers that ask for the rest of the same version.
+    var continuation: [(name: String, value: String)] {
+        state.withLock { state in
+            guard state.length > 0, let tag = state.tag else { return [] }
+            return [("Range", "bytes=\(state.length)-"), ("If-Range", tag)]
+        }
+    }
+
+    /// Notes that the total of the progress meter has this file already.
+    func markCounted() { state.withLock { $0.isCounted = true } }
+
+    /// Prepares for the body of a 200, which starts anew, or of a 206, which must fit on.
+    func begin(_ head: ResponseHead) throws(ClusterError) {
+        let (length, tag, isCounted) = state.withLock { $0 }
+        let changed = ClusterError.local(
+            path: directory, why: "the file changed during the download; try again")
+        guard head.status == 200 else {
+            guard head.header("etag") == tag,
+                head.header("content-range")?.hasPrefix("bytes \(length)-") == true
+            else { throw changed }
+            return
+        }
+        if length > 0 {
+            guard file != nil else { throw changed }
+            guard ftruncate(descriptor, 0) == 0, lseek(descriptor, 0, SEEK_SET) == 0 else {
+                throw .local(directory, code: errno)
+            }
+        }
+        progress?.addToTotal(isCounted ? length : head.contentLength ?? 0)
+        state.withLock { [tag = head.header("etag")] in $0 = (0, tag, true) }
+    }
 
     /// Appends bytes; blocks on the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
-        if let code = Descriptor.writeAll(piece.readableBytesSpan, to: file.descriptor) {
+        if let code = Descriptor.writeAll(piece.readableBytesSpan, to: descriptor) {
             throw .local(directory, code: code)
         }
+        state.withLock { $0.length += UInt64(piece.readableBytes) }
         progress?.advance(UInt64(piece.readableBytes))
     }
 
-    /// Publishes the file under `name`, replacing any existing file but keeping its permissions.
-    package func finish(as name: String) throws(ClusterError) {
-        file.keepPermissions(of: "\(directory)/\(name)")
+    /// Publishes the file under `name`, replacing any existing file.
+    package func finish(as name: String, keepsPermissions: Bool = true) throws(ClusterError) {
+        if keepsPermissions { file?.keepPermissions(of: "\(directory)/\(name)") }
         do {
-            try file.publish(as: PathText.bytes(name))
+            try file?.publish(as: PathText.bytes(name))
         } catch {
             throw .local("\(directory)/\(name)", code: error.code)
         }
     }
 
     /// Opens what was written for reading, without giving it a name.
-    func reader() -> any DiskFile { file.reader() }
-}
-
-/// Streams a response body to a file, pausing the connection while the disk is busy.
-///
-/// Confined to its event loop.
-final class FileReceiver: ResponseReceiver {
-    /// The request in progress, set once it has been sent.
-    weak var call: ClientCall?
-    private let file: TargetFile
-    private let loop: Loop
-    private var then: ((Result<ClientResponse, any Error>) -> Void)?
-    private var head: ResponseHead?
-    /// The start of the body of an error response.
-    private var text = ByteBuffer()
-    private var waiting: [ByteBuffer] = []
-    private var isWriting = false
-    private var hasEnded = false
-
-    /// The number of bytes after which the rest of an error response is discarded.
-    private static let textLimit = 4096
-
-    /// Creates a receiver that calls `then` once the body has been written to `file`.
-    init(
-        _ file: TargetFile, on loop: Loop,
-        then: @escaping (Result<ClientResponse, any Error>) -> Void
-    ) {
-        self.file = file
-        self.loop = loop
-        self.then = then
-    }
-
-    func begin(_ head: ResponseHead) {
-        self.head = head
-        if head.status == 200, let length = head.contentLength { file.expect(length) }
-    }
-
-    func receive(_ piece: ByteBuffer) {
-        guard head?.status == 200 else {
-            if text.readableBytes < FileReceiver.textLimit { text.writeImmutableBuffer(piece) }
-            return
-        }
-        waiting.append(piece)
-        call?.pause()
-        write()
-    }
-
-    func end() {
-        hasEnded = true
-        write()
-    }
-
-    func failed(_ error: ClientError) { finish(.failure(error)) }
-
-    private func write() {
-        guard !isWriting, then != nil else { return }
-        guard !waiting.isEmpty else {
-            call?.resume()
-            if hasEnded, let head { finish(.success(ClientResponse(head: head, body: text))) }
-            return
-        }
-        let piece = waiting.removeFirst()
-        isWriting = true
-        loop.run({ [file] in try file.append(piece) }, on: FileThreads.pool) { [self] result in
-            isWriting = false
-            switch result {
-            case .success: write()
-            case .failure(let error):
-                call?.cancel()
-                finish(.failure(error))
-            }
-        }
-    }
-
-    private func finish(_ result: Result<ClientResponse, any Error>) {
-        let then = then
-        self.then = nil
-        then?(result)
+    func reader() -> any DiskFile {
+        guard let file else { preconditionFailure("a stream cannot be read back") }
+        return file.reader()
     }
 }

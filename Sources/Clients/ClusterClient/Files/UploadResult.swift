@@ -13,6 +13,9 @@ package struct UploadResult: Sendable, Equatable {
     package var error: String?
     /// The path relative to the uploaded directory.
     package var path: String?
+    /// The id that a list had for the file before it changed.
+    package var earlierFid: String?
+    var failure: ClusterError?
 
     package init(
         fileName: String, url: String = "", fid: String = "", size: UInt64 = 0,
@@ -34,6 +37,7 @@ package struct UploadResult: Sendable, Equatable {
                     if result.size > 0 { $0.field("size", result.size) }
                     if let error = result.error { $0.field("error", error) }
                     if let path = result.path { $0.field("path", path) }
+                    if let earlier = result.earlierFid { $0.field("earlierFid", earlier) }
                 }
             }
         }

@@ -11,10 +11,13 @@ package struct Uploader: Sendable {
     let chunkBytes: UInt64?
     /// Counts the bytes that are stored.
     package let progress: any ProgressMeter
+    /// Whether a file must be stored byte for byte, even by a server that rotates pictures.
+    var isExact = false
+    private let orphans: Orphans
 
     /// The maximum number of concurrent chunk uploads per file.
     static let parallelChunks = 4
-    /// How often a file or chunk is tried, with a new file id each time.
+    /// How often a file or chunk is tried at once, before its upload begins to wait.
     package static let attempts = 3
 
     package init(
@@ -22,8 +25,11 @@ package struct Uploader: Sendable {
         progress: any ProgressMeter
     ) {
         (self.cluster, self.uploadOptions, self.chunkBytes) = (cluster, uploadOptions, chunkBytes)
-        self.progress = progress
+        (self.progress, orphans) = (progress, Orphans(cluster))
     }
+
+    /// Deletes what failed attempts may have stored; call it after the last upload.
+    package func cleanUp() async { await orphans.deleteDoubtful() }
 
     /// Stores a file or pipe from the command line, under the assigned id if possible.
     package func store(argument path: String, as name: String?, at assignment: Assignment) async
@@ -43,7 +49,8 @@ package struct Uploader: Sendable {
         var result = UploadResult(fileName: name ?? ChunkReader.name(of: path))
         do throws(ClusterError) {
             var source = try await ChunkReader(
-                path, chunkBytes: chunkBytes, takesPipes: assignment != nil)
+                path, chunkBytes: chunkBytes, takesPipes: assignment != nil,
+                patience: cluster.patience)
             source.name = result.fileName
             // Reading a pipe can take so long that the assignment is stale, so request a new one.
             let first = source.isPipe ? nil : assignment
@@ -53,15 +60,21 @@ package struct Uploader: Sendable {
                 stored = try await storeChunked(&source, read: [head, second], at: first)
             } else {
                 stored = try await store(
-                    UploadBody(head, name: source.name), "uploading \(source.path)",
+                    UploadBody(head, name: source.name, isExact: isExact),
+                    "uploading \(source.path)",
                     "ts=\(source.modified)", source.offset, first)
                 progress.advance(source.offset)
+            }
+            // Ctrl-C also ends the writer of a pipe, which looks like the end of the data.
+            if source.isPipe, cluster.patience.isStopped {
+                await orphans.delete(chunks: [stored.fid])
+                throw .interrupted
             }
             result.fid = stored.fid
             result.url = "\(address(stored))/\(stored.fid)"
             result.size = source.offset
         } catch {
-            result.error = error.description
+            (result.error, result.failure) = (error.description, error)
         }
         return result
     }
@@ -75,11 +88,13 @@ package struct Uploader: Sendable {
     /// Uploads a body, and retries with a new file id, which may be on another server.
     private func store(
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
-        _ first: Assignment?
+        _ first: Assignment?, isManifest: Bool = false
     ) async throws(ClusterError) -> Assignment {
         // A write token in `first` may have expired by now, so use `first` only if it has no token.
         var assignment = first?.token == nil ? first : nil
+        var wait = Patience.Wait(for: "a volume server", cluster)
         for attempt in 1... {
+            guard !cluster.patience.isStopped else { throw .interrupted }
             let target: Assignment
             if let given = assignment {
                 target = given
@@ -90,7 +105,10 @@ package struct Uploader: Sendable {
                 try await send(body, what, query, size, to: target)
                 return target
             } catch {
-                guard error.isRetryable, attempt < Uploader.attempts else { throw error }
+                guard error.isRetryable else { throw error }
+                // Deleting a manifest would delete the chunks that the next attempt lists.
+                if error.mayHaveEffect, !isManifest { orphans.noteDoubtful(target.fid) }
+                if attempt >= Uploader.attempts { try await wait.pause(after: error) }
                 assignment = nil
             }
         }
@@ -144,9 +162,9 @@ package struct Uploader: Sendable {
                 .bytes(manifest), name: file.name, mime: "application/json")
             return try await store(
                 body, "uploading the manifest of \(file.path)", "cm=true&ts=\(file.modified)",
-                UInt64(manifest.readableBytes), first)
+                UInt64(manifest.readableBytes), first, isManifest: true)
         } catch {
-            await discard(chunks)
+            await orphans.delete(chunks: chunks.map(\.fid))
             throw error
         }
     }
@@ -233,16 +251,5 @@ package struct Uploader: Sendable {
             }
         }
         return json.bytes
-    }
-
-    /// Deletes the chunks of a failed upload.
-    private func discard(_ chunks: [Chunk]) async {
-        for chunk in chunks {
-            do throws(ClusterError) {
-                _ = try await cluster.delete(chunk.fid)
-            } catch {
-                cluster.console?.notice("cannot delete the orphaned chunk \(chunk.fid): \(error)")
-            }
-        }
     }
 }

@@ -14,6 +14,7 @@ package struct ClusterClient: Sendable {
     let console: (any Console)?
     /// Whether files are sent to and fetched from the volume servers' public URLs.
     var usesPublicURL = false
+    package internal(set) var patience: Patience
     private let http: HTTPClient
     private let loops: Loops
 
@@ -21,8 +22,6 @@ package struct ClusterClient: Sendable {
     static let connectSeconds: Int64 = 5
     /// The default idle timeout of a request, in seconds.
     static let idleTimeoutSeconds: Int64 = 60
-    /// How long assigns and lookups are retried, in seconds.
-    static let timeoutSeconds: Int64 = 30
     /// The pause between retries while there is no leader.
     package static let pause = Duration.milliseconds(300)
     /// The default size limit of a buffered response, in bytes.
@@ -34,6 +33,7 @@ package struct ClusterClient: Sendable {
     package static func with<Value: Sendable>(
         masters: MasterList, console: (any Console)? = nil, isVerbose: Bool = false,
         usesPublicURL: Bool = false, responseLimit: Int = responseLimit,
+        patience: Patience = Patience(),
         _ body: @escaping @Sendable (ClusterClient) async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
         var limits = HTTPClient.Limits()
@@ -44,7 +44,7 @@ package struct ClusterClient: Sendable {
         defer { http.shutdown() }
         let client = ClusterClient(
             list: masters, isVerbose: isVerbose, console: console,
-            usesPublicURL: usesPublicURL, http: http, loops: loops)
+            usesPublicURL: usesPublicURL, patience: patience, http: http, loops: loops)
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
     }
 
@@ -59,7 +59,8 @@ package struct ClusterClient: Sendable {
     /// Returns a client that contacts only `master`.
     package func asking(only master: PeerAddress) -> ClusterClient {
         ClusterClient(
-            list: MasterList(masters: [master]), isVerbose: isVerbose, console: console, http: http,
+            list: MasterList(masters: [master]), isVerbose: isVerbose, console: console,
+            patience: patience, http: http,
             loops: loops
         )
     }
@@ -155,6 +156,7 @@ package struct ClusterClient: Sendable {
         let line = "\(request.method) \(scheme)://\(request.address)\(request.path)"
         switch result {
         case .success(let response):
+            patience.noteContact()
             if isVerbose { console?.notice("\(line): \(response.status)") }
             return response
         case .failure(let error):
@@ -167,7 +169,8 @@ package struct ClusterClient: Sendable {
                     what: what, address: request.address, why: "more than \(limit) bytes")
             default:
                 throw .unreachable(
-                    what: what, address: request.address, why: ClusterError.reason(error))
+                    what: what, address: request.address, why: ClusterError.reason(error),
+                    wasSent: (error as? ClientError)?.isBeforeSending != true)
             }
         }
     }

@@ -12,6 +12,7 @@ package struct ClusterRequest: Sendable {
     package var body: UploadBody?
     /// The idle timeout: the longest time without any bytes transferred.
     package var timeout = Duration.seconds(ClusterClient.idleTimeoutSeconds)
+    var headers: [(name: String, value: String)] = []
     private var token: String?
 
     /// The maximum number of redirects to follow.
@@ -30,7 +31,7 @@ package struct ClusterRequest: Sendable {
 
     /// Builds the HTTP request; must be called on the event loop that sends it.
     func build(on loop: Loop) -> ClientRequest {
-        var headers: [(name: String, value: String)] = []
+        var headers = headers
         if let token { headers.append(("Authorization", token)) }
         if let body {
             headers.append(("Content-Type", body.contentType))

@@ -10,7 +10,7 @@ internal import Platform
 /// is left alone, so a repeated export continues an interrupted one.
 package final class DirectoryTarget: ExportTarget {
     private let path: String
-    private let root: CInt
+    private let root: OpenDirectory
     /// The paths that this run has exported to.
     ///
     /// Without them, a second file with the same name and content would seem to be exported
@@ -25,30 +25,33 @@ package final class DirectoryTarget: ExportTarget {
         guard unsafe mkdir(name, 0o777) == 0 || errno == EEXIST else {
             throw ClientFailure(writing: path, code: errno)
         }
-        unsafe root = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard root >= 0 else { throw ClientFailure(writing: path, code: errno) }
-        guard !DirectoryTarget.holdsVolumes(root) else {
+        do {
+            root = try OpenDirectory(path)
+        } catch {
+            throw ClientFailure(writing: path, code: error.code)
+        }
+        guard !root.holdsVolumes else {
             throw ClientFailure(
                 "\(path) is a data directory, where a server could take an exported file for a "
                     + "volume: choose another -o")
         }
     }
 
-    deinit { close(root) }
-
     package func add(
         _ content: ExportContent, at path: ExportPath, modified: UInt64?
     ) throws -> ExportAttempt {
         guard try names.claim(path) else { return .taken }
         var parent = root
-        defer { if parent != root { close(parent) } }
+        defer { withExtendedLifetime(parent) {} }
         do {
             for name in path.directories {
-                guard let child = try enter(name, in: parent) else { return .taken }
-                if parent != root { close(parent) }
+                let child = try output { () throws(DiskError) in
+                    try parent.enter(PathText.text(name))
+                }
+                guard let child else { return .taken }
                 parent = child
             }
-            return try save(content, as: path.name, in: parent, modified: modified)
+            return try save(content, as: path.name, in: parent.descriptor, modified: modified)
         } catch let error as OutputError {
             let failure = ClientFailure(
                 writing: "\(self.path)/\(PathText.shown(PathText.text(path.bytes)))",
@@ -67,7 +70,7 @@ package final class DirectoryTarget: ExportTarget {
 
     /// Makes the files durable.
     package func finish(_ coverage: ExportCoverage) throws -> String? {
-        guard Descriptor.syncFileSystem(of: root) else {
+        guard Descriptor.syncFileSystem(of: root.descriptor) else {
             throw ClientFailure(writing: path, code: errno)
         }
         return nil
@@ -84,9 +87,6 @@ package final class DirectoryTarget: ExportTarget {
         if unsafe fstatat(parent, terminated, &status, AT_SYMLINK_NOFOLLOW) == 0 {
             let isCandidate = status.st_mode & S_IFMT == S_IFREG && status.st_size == content.length
             return try isCandidate && holds(content, terminated, in: parent) ? .present : .taken
-        }
-        func output<Value>(_ body: () throws(DiskError) -> Value) throws(OutputError) -> Value {
-            do { return try body() } catch { throw OutputError(code: error.code) }
         }
         let file = try output { () throws(DiskError) in try PendingFile(in: ".", at: parent) }
         try content.produce { piece in
@@ -117,27 +117,8 @@ package final class DirectoryTarget: ExportTarget {
         return isSame
     }
 
-    /// Opens a subdirectory, creating it if necessary.
-    ///
-    /// Returns `nil` if the name is taken by a file, a symbolic link or a server's data directory.
-    private func enter(_ bytes: [UInt8], in parent: CInt) throws(OutputError) -> CInt? {
-        let name = DirectoryTarget.terminated(bytes)
-        guard unsafe mkdirat(parent, name, 0o777) == 0 || errno == EEXIST else {
-            throw OutputError(code: errno)
-        }
-        let child = unsafe openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-        guard child >= 0 else {
-            guard errno == ENOTDIR || errno == ELOOP else { throw OutputError(code: errno) }
-            return nil
-        }
-        guard DirectoryTarget.holdsVolumes(child) else { return child }
-        close(child)
-        return nil
-    }
-
-    private static func holdsVolumes(_ directory: CInt) -> Bool {
-        var status = stat()
-        return unsafe fstatat(directory, "vol_dir.uuid", &status, AT_SYMLINK_NOFOLLOW) == 0
+    private func output<Value>(_ body: () throws(DiskError) -> Value) throws(OutputError) -> Value {
+        do { return try body() } catch { throw OutputError(code: error.code) }
     }
 
     private static func terminated(_ name: [UInt8]) -> [CChar] {

@@ -20,6 +20,8 @@ package struct Exporter {
         /// The maximum number of files, or 0 for no limit.
         package var limit = 0
         package var includesDeleted = false
+        /// Whether to leave out the chunks of the chunked files in these volumes.
+        package var skipsChunks = false
 
         package init() {}
     }
@@ -30,6 +32,7 @@ package struct Exporter {
     private let console: any Console
     private var taken = 0, saved = 0, present = 0, renamed = 0, simplified = 0
     private var failedFiles = 0, failedVolumes = 0, damages = 0
+    private var chunks: Set<FileID> = []
 
     package init(_ source: any ExportSource, filter: Filter, output: Output, console: any Console) {
         (self.source, self.filter, self.output, self.console) = (source, filter, output, console)
@@ -37,6 +40,7 @@ package struct Exporter {
 
     /// Exports all volumes, and then throws if anything is missing from the output.
     package mutating func run() throws {
+        if filter.skipsChunks { findChunks() }
         for (index, name) in source.volumes.enumerated() where wantsMore {
             var replicas: OpenReplicas
             do {
@@ -73,6 +77,23 @@ package struct Exporter {
             if let remark { console.notice(remark) }
         }
         guard problems.isEmpty else { throw ClientFailure(problems.joined(separator: "; ")) }
+    }
+
+    /// Reads every manifest first, because a file's chunks precede it or lie in other volumes.
+    ///
+    /// The export itself reports what cannot be read.
+    private mutating func findChunks() {
+        for index in source.volumes.indices {
+            guard let replicas = try? OpenReplicas(source.replicas(index)) else { continue }
+            defer { withExtendedLifetime(replicas) {} }
+            try? replicas.primary.scan(includingObsolete: false) { item in
+                guard case .file(let needle, _) = item, needle.isChunkManifest else { return true }
+                let id = FileID(volume: replicas.primary.id, key: needle.id, cookie: needle.cookie)
+                chunks.formUnion(
+                    (try? ChunkManifest.read(needle, id: id))?.chunks.map(\.fileID) ?? [])
+                return true
+            }
+        }
     }
 
     private var wantsMore: Bool {
@@ -119,9 +140,9 @@ package struct Exporter {
         _ needle: StoredNeedle, in volume: VolumeID, at range: Range<UInt64>,
         isDeleted: Bool = false, _ isTombstone: Bool = false
     ) throws {
-        guard needle.lastModified ?? .max >= filter.newer else { return }
-        taken += 1
         let id = FileID(volume: volume, key: needle.id, cookie: needle.cookie)
+        guard needle.lastModified ?? .max >= filter.newer, !chunks.contains(id) else { return }
+        taken += 1
         switch output {
         case .listing(let listing):
             listing.add(needle, id: id, at: range, isDeleted: isDeleted, isTombstone: isTombstone)

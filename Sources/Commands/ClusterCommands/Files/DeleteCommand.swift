@@ -20,14 +20,14 @@ struct DeleteCommand: Previewable {
     let master: MasterList
     let isVerbose, usesPublicURL: Bool
     let format: OutputFormat
-    let fids: [String]
+    let arguments: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags, isDestructive: true)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         usesPublicURL = flags.usesPublicURL
         format = OutputFormat(flags, default: .json)
-        fids = flags.arguments("fids", isRequired: true, "File ids.")
+        arguments = flags.fileArguments()
     }
 
     /// The maximum number of concurrent deletes.
@@ -40,7 +40,7 @@ struct DeleteCommand: Previewable {
     }
 
     /// Returns the reason for each of the files' volumes that rejects deletes.
-    private func obstacles() -> [VolumeID: String] {
+    private func obstacles(_ fids: [String]) -> [VolumeID: String] {
         let ids = Array(Set(fids.compactMap { try? FileID($0).volume }))
         guard !ids.isEmpty else { return [:] }
         var obstacles: [VolumeID: String] = [:]
@@ -66,7 +66,8 @@ struct DeleteCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
-        let obstacles = obstacles()
+        let fids = try FileArguments.ids(in: arguments)
+        let obstacles = obstacles(fids)
         try ClusterClient.with(
             masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
@@ -84,7 +85,7 @@ struct DeleteCommand: Previewable {
     }
 
     func run() throws {
-        let fids = fids
+        let fids = try FileArguments.ids(in: arguments)
         let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
         let outcomes = try ClusterClient.with(

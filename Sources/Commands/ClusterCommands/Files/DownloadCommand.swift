@@ -7,50 +7,88 @@ internal import ReplicaControl
 /// `weed download`: fetches files by their ids.
 struct DownloadCommand: Previewable {
     static let command = Command(
-        "download", "Download files by id, under their stored names.",
+        "download", "Download files by id, or the tree of a list.",
         details: """
             weed download -master=localhost:9333 -dir=./fetched 3,01637037d6 4,02deadbeef
+            weed download -master=localhost:9333 -to=picture.jpg 3,01637037d6
+            weed download -master=localhost:9333 -list=pictures.tsv -dir=./pictures
 
-            A file without a stored name, or with the name of an earlier argument, is named after \
-            its id. A file that an earlier run left in -dir is replaced, so save whole volumes with \
-            `weed export`. Chunked files are reassembled. -o json prints each file's path or error.
+            A file gets its stored name. Without one, or with the name of an earlier argument, it is \
+            named after its id. An existing file is replaced, with a notice. Chunked files are \
+            reassembled, and a broken transfer continues. -o json prints each file's path or error.
+
+            With -list, files get their paths, times and modes back. Those that -dir has with the \
+            same size and time are skipped, so a second run continues the first.
             """, DryRun.option(DownloadCommand.init))
 
-    let master: MasterList
+    let transfer: TransferFlags
     let dir: String
-    let isVerbose, usesPublicURL: Bool
+    let target: String?
     let format: OutputFormat
-    let fids: [String]
+    let arguments: [String]
 
     init(_ flags: FlagReader) {
-        master = MasterList(flags)
-        dir = flags.local {
+        transfer = TransferFlags(
+            flags, listHelp: "Download the tree of this list from weed upload.")
+        let dir = flags.local {
             $0.path("dir", default: ".", "Destination directory; created if it is missing.")
         }
-        isVerbose = flags.isOn("debug", "Log every request to standard error.")
-        usesPublicURL = flags.usesPublicURL
+        self.dir = dir.isEmpty ? "." : dir
+        target = flags.commandLineOnly {
+            $0.path("to", "Save the one file under this path; - is standard output.")
+        }
+        flags.advise(on: "o", "To name the downloaded file, use -to.")
         format = OutputFormat(flags)
-        fids = flags.arguments("fids", isRequired: true, "File ids.")
+        arguments = flags.fileArguments(isRequired: transfer.list == nil)
     }
 
-    /// The maximum number of concurrent downloads.
-    static let parallelFiles = 4
+    func check() throws {
+        try transfer.check()
+        guard transfer.list == nil || arguments.isEmpty else {
+            throw UsageError("specify file ids or -list, not both")
+        }
+        guard let target else { return }
+        guard arguments.count == 1, dir == ".", !target.isEmpty, !target.hasSuffix("/") else {
+            throw UsageError("-to names the file for one id; for a directory, use only -dir")
+        }
+        guard target != "-" || format == .text else {
+            throw UsageError("-to=- leaves no room for -o json")
+        }
+        try OutputPath.check(target, flag: "to")
+    }
+
+    private func ids() throws -> [String] {
+        let ids = try FileArguments.ids(in: arguments)
+        guard target == nil || ids.count == 1 else {
+            throw UsageError("-to needs one id, but got \(ids.count)")
+        }
+        return ids
+    }
 
     private typealias Outcome = (fid: String, result: Result<String, ClusterError>)
 
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
-        try OutputPath.checkWritable(directory: dir)
-        try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
-        ) {
-            client async throws(CommandFailure) in
-            let downloader = Downloader(
-                cluster: client, directory: dir.isEmpty ? "." : dir, progress: nil)
+        if target == nil { try OutputPath.checkWritable(directory: dir) }
+        let fids = try ids()
+        try transfer.withClient { client in
+            if let list = transfer.list {
+                let totals = try await TreeDownload(
+                    list: list, to: dir, client, progress: nil, isDryRun: true
+                ) { file in
+                    preview.add(file.fid) {
+                        if let error = file.error { throw CommandFailure(error) }
+                        return "would \(file.replaces ? "replace" : "be saved as") \(file.path)"
+                    }
+                }.run(parallel: transfer.parallel)
+                if let obstacle = totals.obstacle { throw obstacle }
+            }
+            let downloader = Downloader(cluster: client, directory: dir, progress: nil)
             for fid in fids {
                 await preview.ask(fid) {
-                    let path = try await downloader.path(for: fid)
+                    let stored = try await downloader.path(for: fid)
+                    let path = target ?? stored
                     return "would \(PosixDisk().exists(path) ? "replace" : "be saved as") \(path)"
                 }
             }
@@ -59,28 +97,56 @@ struct DownloadCommand: Previewable {
 
     func run() throws {
         InterruptCleanup.install()
-        let (directory, fids) = (dir.isEmpty ? "." : dir, fids)
+        if let list = transfer.list { return try downloadTree(list) }
+        let fids = try ids()
+        guard let target else { return try download(fids) }
+        let bar = target == "-" ? nil : ProgressBar("download")
+        defer { bar?.finish() }
+        try transfer.withClient {
+            try await Downloader(cluster: $0, directory: dir, progress: bar).fetch(
+                fids[0], to: target)
+        }
+        if format == .json { Terminal.out(DownloadCommand.json([(fids[0], .success(target))])) }
+    }
+
+    private func downloadTree(_ list: String) throws {
+        let bar = ProgressBar("download")
+        defer { bar.finish() }
+        let totals = try transfer.withClient { client in
+            try await TreeDownload(list: list, to: dir, client, progress: bar, isDryRun: false) {
+                file in
+                let failure = file.error.map { ClusterError.local(path: file.path, why: $0) }
+                if let failure { TerminalConsole.terminal.notice(failure.description) }
+                if file.replaces { TerminalConsole.terminal.notice("replaced \(file.path)") }
+                guard format == .json else { return }
+                Terminal.out(
+                    DownloadCommand.json([
+                        (file.fid, failure.map { .failure($0) } ?? .success(file.path))
+                    ]))
+            }.run(parallel: transfer.parallel)
+        }
+        try transfer.conclude(totals, "downloaded")
+    }
+
+    private func download(_ fids: [String]) throws {
         do throws(ClusterError) {
-            try TargetFile.prepare(directory)
+            try TargetFile.prepare(dir)
         } catch {
             throw CommandFailure(error.description)
         }
         // A file's size is known only once its download begins, so show progress in bytes only if
         // all downloads begin at once.
-        let countsBytes = fids.count <= DownloadCommand.parallelFiles
+        let countsBytes = fids.count <= transfer.parallel
         let bar =
             countsBytes
             ? ProgressBar("download")
             : ProgressBar("download", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
-        let outcomes = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
-        ) {
-            client async throws(CommandFailure) in
+        let outcomes = try transfer.withClient { client in
             let downloader = Downloader(
-                cluster: client, directory: directory, progress: countsBytes ? bar : nil)
+                cluster: client, directory: dir, progress: countsBytes ? bar : nil)
             var outcomes: [Outcome] = []
-            await OrderedWork.run(fids, parallel: DownloadCommand.parallelFiles) { fid -> Outcome in
+            await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in
                 let result = await downloader.fetch(fid)
                 return (fid, result)
             } deliver: { outcome in

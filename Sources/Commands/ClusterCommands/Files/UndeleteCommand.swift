@@ -10,7 +10,7 @@ struct UndeleteCommand: Runnable {
         "undelete", "Restore deleted files by id, including all replicas and chunks.",
         details: """
             weed undelete -master=localhost:9333 3,01637037d6 4,02deadbeef
-            weed volume files -deleted -within=2h 3 | cut -f1 | xargs weed undelete
+            weed volume files -deleted -within=2h 3 | weed undelete -
 
             A deleted file can be restored until its volume is vacuumed, encoded or decoded. A file \
             that exists is never overwritten. Prints a JSON array with the status of each file \
@@ -22,7 +22,7 @@ struct UndeleteCommand: Runnable {
     let isDryRun: Bool
     let isVerbose, usesPublicURL: Bool
     let format: OutputFormat
-    let fids: [String]
+    let arguments: [String]
 
     init(_ flags: FlagReader) {
         master = MasterList(flags)
@@ -30,7 +30,7 @@ struct UndeleteCommand: Runnable {
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         usesPublicURL = flags.usesPublicURL
         format = OutputFormat(flags, default: .json)
-        fids = flags.arguments("fids", isRequired: true, "File ids.")
+        arguments = flags.fileArguments()
     }
 
     private struct Reply: Decodable {
@@ -40,7 +40,7 @@ struct UndeleteCommand: Runnable {
     }
 
     func run() throws {
-        let (fids, isDryRun) = (fids, isDryRun)
+        let (fids, isDryRun) = (try FileArguments.ids(in: arguments), isDryRun)
         let results = try ClusterClient.with(
             masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {

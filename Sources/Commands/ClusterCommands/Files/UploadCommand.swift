@@ -4,6 +4,7 @@ internal import CommandSupport
 internal import Dispatch
 internal import Flags
 internal import Model
+internal import Platform
 
 /// `weed upload`: stores files and prints their ids.
 struct UploadCommand: Previewable {
@@ -12,6 +13,7 @@ struct UploadCommand: Previewable {
         details: """
             weed upload -master=localhost:9333 file1 file2
             weed upload -master=localhost:9333 -dir=./pictures -include='*.jpg'
+            weed upload -master=localhost:9333 -dir=./pictures -list=pictures.tsv
             weed upload -master=localhost:9333 -name=backup.tar - < backup.tar
 
             Files given as arguments get ids in one volume: <fid>, <fid>_1, <fid>_2 and so on. A \
@@ -20,25 +22,39 @@ struct UploadCommand: Previewable {
 
             With -dir, each file gets a line with its "path" below the directory, and symbolic \
             links are followed. -o text prints the id, a tab and the path.
+
+            With -list, the ids go to that file instead, from which `weed download -list` brings \
+            the tree back. A second run stores only what is missing or has changed, and prints a \
+            changed file's earlier id, which stays stored.
+
+            After SIGINT or SIGTERM, the command prints what it has stored, and deletes the chunks \
+            of unfinished files. A second signal ends it at once.
             """, DryRun.option(UploadCommand.init))
 
-    let master: MasterList
+    let transfer: TransferFlags
     let dir: String?
-    let include: String
+    let include, exclude: String
     let maxMB: Int
     let uploadOptions: UploadOptions
-    let usesPublicURL: Bool
-    let isVerbose: Bool
     let name: String?
     let format: OutputFormat
     let files: [String]
 
     init(_ flags: FlagReader) {
-        master = MasterList(flags)
-        dir = flags.local { $0.path("dir", "Upload all files in this directory, recursively.") }
+        transfer = TransferFlags(
+            flags,
+            listHelp: "With -dir: record the tree in this file, and skip the files that it has.")
+        flags.accept("recursive", for: "r")
+        let isRecursive = flags.commandLineOnly { $0.isOn("r", "Take the one argument as -dir.") }
+        let dir = flags.local { $0.path("dir", "Upload all files in this directory, recursively.") }
         include = flags.value(
             "include", default: "",
             "With -dir: only files whose names match this pattern, such as *.pdf or ab?d.txt.")
+        exclude = flags.local {
+            $0.value(
+                "exclude", default: "",
+                "With -dir: leave out the files and directories whose names match this pattern.")
+        }
         maxMB = flags.value(
             "maxMB", default: 4,
             "Split files larger than this many megabytes into chunks; 0 disables splitting.")
@@ -53,24 +69,27 @@ struct UploadCommand: Previewable {
             dataCenter: flags.value("dataCenter", default: "", "The data center to store in."),
             disk: flags.value(
                 "disk", default: "", "The disk type to store on: hdd, ssd or a tag."))
-        usesPublicURL = flags.usesPublicURL
-        isVerbose = flags.isOn("debug", "Log every request to standard error.")
         name = flags.local {
             $0.optional("name", "The name to store a single file or pipe under. Default: its own.")
         }
-        format = OutputFormat(flags, default: .json)
-        files = flags.arguments(
+        format = OutputFormat(flags, default: transfer.list == nil ? .json : .text)
+        let files = flags.arguments(
             "files", isRequired: false, "Files or pipes to upload; - is standard input.")
+        (self.dir, self.files) =
+            isRecursive && dir == nil && files.count == 1 ? (files[0], []) : (dir, files)
     }
 
     /// The maximum value of `-maxMB`, since a chunk must fit in one volume.
     static let chunkLimitMB = 30_000
-    /// The maximum number of files uploaded concurrently.
-    static let parallelFiles = 4
     /// The maximum number of file ids per assign request.
     static let assignLimit = 1000
 
     func check() throws {
+        try transfer.check()
+        try OutputPath.check(transfer.list ?? "", flag: "list")
+        guard dir != nil || transfer.list == nil && exclude.isEmpty else {
+            throw UsageError("-list and -exclude need -dir=<directory>")
+        }
         guard dir == nil || files.isEmpty else {
             throw UsageError("specify files or -dir=<directory>, not both")
         }
@@ -92,15 +111,30 @@ struct UploadCommand: Previewable {
     var makesCopies: Bool { true }
 
     func preview(_ preview: Preview) throws {
-        try AdminSession.reading(master) { try await $0.checkRoom(for: uploadOptions) }
+        try AdminSession.reading(transfer.master) { try await $0.checkRoom(for: uploadOptions) }
         func add(_ path: String) {
             preview.add(path) {
                 "would be uploaded (\(try ChunkReader.size(of: path).map(Quantity.size) ?? "a stream"))"
             }
         }
         guard let dir else { return files.forEach(add) }
-        for entry in try FileTree(dir, pattern: include) {
+        let tree = try openTree(dir)
+        if let list = transfer.list {
+            return try transfer.withClient { client in
+                let totals = try await TreeUpload(
+                    tree, list: list, uploader(client, ProgressBar("check")), isDryRun: true
+                ) { file in
+                    preview.add(file.path ?? file.fileName) {
+                        if let error = file.error { throw CommandFailure(error) }
+                        return "would be uploaded (\(Quantity.size(file.size)))"
+                    }
+                }.run(parallel: transfer.parallel)
+                if let obstacle = totals.obstacle { throw obstacle }
+            }
+        }
+        for entry in tree {
             switch entry {
+            case .directory: break
             case .file(let path): add(path)
             case .unreadable(let path, let why): preview.add(path) { throw CommandFailure(why) }
             }
@@ -108,18 +142,65 @@ struct UploadCommand: Previewable {
     }
 
     func run() throws {
-        let (command, progress) = (self, ProgressBar("upload"))
-        defer { progress.finish() }
-        let failed = try ClusterClient.with(
-            masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
-        ) {
-            client async throws(CommandFailure) in
-            let uploader = Uploader(
-                cluster: client, uploadOptions: command.uploadOptions,
-                chunkBytes: command.maxMB > 0 ? UInt64(command.maxMB) << 20 : nil,
-                progress: progress)
-            if let dir = command.dir { return try await command.uploadTree(dir, uploader) }
-            return try await command.uploadFiles(uploader)
+        try InterruptCleanup.finishing(stop: { [patience = transfer.patience] in patience.stop() })
+        {
+            let progress = ProgressBar("upload")
+            defer { progress.finish() }
+            try transfer.withClient { client in
+                let uploader = uploader(client, progress)
+                do {
+                    try await upload(with: uploader)
+                } catch {
+                    await uploader.cleanUp()
+                    throw error
+                }
+                await uploader.cleanUp()
+            }
+        }
+    }
+
+    private func uploader(_ client: ClusterClient, _ progress: ProgressBar) -> Uploader {
+        Uploader(
+            cluster: client, uploadOptions: uploadOptions,
+            chunkBytes: maxMB > 0 ? UInt64(maxMB) << 20 : nil, progress: progress)
+    }
+
+    private func openTree(_ directory: String) throws -> FileTree {
+        var tree = try FileTree(directory, pattern: include)
+        tree.excluded = exclude
+        return tree
+    }
+
+    /// Whether no further file may be stored; one whose id is lost could never be read or deleted.
+    private var mustStop: Bool { transfer.patience.isStopped || Terminal.outputFailure != nil }
+
+    private func upload(with uploader: Uploader) async throws {
+        guard let dir else { return try conclude(failed: await uploadFiles(uploader)) }
+        let tree = try openTree(dir)
+        if !tree.contains(where: { _ in true }) {
+            TerminalConsole.terminal.notice(
+                "\(dir) has no files"
+                    + (include.isEmpty ? "" : " whose names match -include=\(include)"))
+        }
+        if Terminal.showsStatus { UploadCommand.measure(tree, for: uploader.progress) }
+        guard let list = transfer.list else {
+            return try conclude(failed: await uploadTree(tree, uploader))
+        }
+        let totals = try await TreeUpload(tree, list: list, uploader, isDryRun: false) { file in
+            if format == .json || file.error != nil {
+                return UploadResult.print([file], as: format)
+            }
+            guard let earlier = file.earlierFid else { return }
+            Terminal.out(
+                "\(Terminal.line(file.path ?? "")) has changed; its earlier id \(earlier) stays stored"
+            )
+        }.run(parallel: transfer.parallel)
+        try transfer.conclude(totals, "uploaded")
+    }
+
+    private func conclude(failed: Int) throws {
+        guard !transfer.patience.isStopped else {
+            throw CommandFailure("interrupted; only the files whose ids were printed are stored")
         }
         if let failure = Terminal.outputFailure { throw failure }
         guard failed == 0 else {
@@ -140,45 +221,37 @@ struct UploadCommand: Previewable {
             if !sizes.contains(nil) {
                 uploader.progress.addToTotal(sizes.reduce(0) { $0 + ($1 ?? 0) })
             }
-            for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit) {
+            for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit)
+            where !mustStop {
                 let end = min(files.count, start + UploadCommand.assignLimit)
                 let assignment = try await uploader.cluster.assign(
                     uploader.uploadOptions, count: end - start)
-                let numbered = files[start..<end].enumerated()
-                await OrderedWork.run(numbered, parallel: UploadCommand.parallelFiles) {
+                let numbered = files[start..<end].enumerated().lazy.prefix { _ in !mustStop }
+                await OrderedWork.run(numbered, parallel: transfer.parallel) {
                     [name] number, path in
                     await uploader.store(argument: path, as: name, at: assignment.at(number))
                 } deliver: {
                     results.append($0)
+                    if format == .text { UploadResult.print([$0], as: format) }
                 }
             }
         } catch {
-            if !results.isEmpty { UploadResult.print(results, as: format) }
+            if format == .json, !results.isEmpty { UploadResult.print(results, as: format) }
             throw CommandFailure(error.description)
         }
-        UploadResult.print(results, as: format)
+        if format == .json { UploadResult.print(results, as: format) }
         return results.count { $0.error != nil }
     }
 
     /// Uploads a directory tree, prints one line per file, and returns the number of failures.
-    private func uploadTree(
-        _ directory: String, _ uploader: Uploader
-    ) async throws(CommandFailure) -> Int {
-        let tree: FileTree
-        do throws(ClusterError) {
-            tree = try FileTree(directory, pattern: include)
-        } catch {
-            throw CommandFailure(error.description)
-        }
-        if Terminal.showsStatus { UploadCommand.measure(tree, for: uploader.progress) }
+    private func uploadTree(_ tree: FileTree, _ uploader: Uploader) async -> Int {
         var failed = 0
-        // Stop if the output fails: a file whose id is lost could never be read or deleted.
-        let entries = tree.lazy.prefix { _ in Terminal.outputFailure == nil }
-        await OrderedWork.run(entries, parallel: UploadCommand.parallelFiles) { entry in
+        let entries = tree.lazy.prefix { _ in !mustStop }
+        await OrderedWork.run(entries, parallel: transfer.parallel) { entry in
             switch entry {
             case .unreadable(let path, let why):
                 return UploadResult(fileName: path, error: why, path: tree.relative(path))
-            case .file(let path):
+            case .file(let path), .directory(let path):
                 var result = await uploader.store(file: path)
                 result.path = tree.relative(path)
                 return result
@@ -186,6 +259,12 @@ struct UploadCommand: Previewable {
         } deliver: { result in
             UploadResult.print([result], as: format)
             if result.error != nil { failed += 1 }
+            let path = result.path ?? ""
+            guard result.error == nil,
+                path != PathText.shown(format == .text ? Terminal.line(path) : path)
+            else { return }
+            TerminalConsole.terminal.notice(
+                "the path of \(result.fid) cannot be printed exactly; -list would keep it")
         }
         return failed
     }
@@ -212,12 +291,5 @@ extension UploadResult {
                 Terminal.out("\(result.fid)\t\(name)")
             }
         }
-    }
-}
-
-extension FlagReader {
-    /// Reads the flag that all commands for files share.
-    var usesPublicURL: Bool {
-        isOn("usePublicUrl", "Reach the volume servers at their public URLs.")
     }
 }

@@ -17,7 +17,7 @@ struct ExportCommand: Previewable {
             weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
 
             The server may be running. Chunked files are reassembled; their chunks are files too, \
-            and are saved as well. No stored name leads outside the target. \
+            and are saved as well without -skipChunks. No stored name leads outside the target. \
             From a damaged volume every intact file is saved, the others are \
             listed on standard error, and the exit code is 1.
             """, DryRun.option(ExportCommand.init))
@@ -40,7 +40,7 @@ struct ExportCommand: Previewable {
     let gzip: Gzip?
     let newer: String
     let limit: Int
-    let includesDeleted: Bool
+    let includesDeleted, skipsChunks: Bool
 
     init(_ flags: FlagReader) {
         selection = VolumeSelection(flags)
@@ -75,6 +75,8 @@ struct ExportCommand: Previewable {
         limit = flags.value("limit", default: 0, "Stop after this many files; 0 is unlimited.")
         includesDeleted = flags.isOn(
             "deleted", "In a listing, include deleted and overwritten files, and tombstones.")
+        skipsChunks = flags.isOn(
+            "skipChunks", "Leave out the chunks of chunked files. This reads the volumes twice.")
         selection.numbers.readArguments(flags)
     }
 
@@ -136,6 +138,7 @@ struct ExportCommand: Previewable {
         InterruptCleanup.install()
         let source = try openSource()
         var filter = Exporter.Filter()
+        filter.skipsChunks = skipsChunks
         (filter.newer, filter.limit) = (LocalTime.parse(newer) ?? 0, limit)
         let format = try NameFormat(nameFormat)
         let result: Exporter.Output

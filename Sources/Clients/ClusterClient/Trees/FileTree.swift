@@ -9,6 +9,8 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     package enum Entry: Sendable, Equatable {
         /// Anything but a directory.
         case file(String)
+        /// A directory before its content, if ``FileTree/listsDirectories`` is set.
+        case directory(String)
         /// A directory that is not entered, and why.
         case unreadable(String, why: String)
     }
@@ -36,7 +38,10 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// The directories above the root, for detecting symbolic link cycles.
     private var ancestors: [Identity] = []
     private var first: Entry?
-    private let pattern: String
+    let pattern: String
+    /// A glob for the names of files and directories to leave out; empty for none.
+    package var excluded = ""
+    var listsDirectories = false
 
     /// Opens the tree below `root`; a nonempty glob `pattern` filters the file names.
     ///
@@ -81,6 +86,11 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
                 stack.removeLast()
                 continue
             }
+            if !excluded.isEmpty,
+                unsafe fnmatch(PathText.path(excluded), PathText.path(name), 0) == 0
+            {
+                continue
+            }
             let path = stack[level].prefix + name
             guard let id = Identity(path) else {
                 if matches(path) { return .file(path) }
@@ -95,6 +105,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
             }
             do {
                 try stack.append((path + "/", id, PosixDisk().list(path)[...]))
+                if listsDirectories { return .directory(path) }
             } catch {
                 return .unreadable(
                     path, why: ClusterError.local(path, code: error.code).description)

@@ -1,0 +1,49 @@
+internal import Glibc
+internal import Model
+
+/// Turns the arguments of a command into file ids: ids, URLs, and `-` for the lines of standard input.
+package enum FileArguments {
+    /// The most ids that one command takes, because it keeps a result for each.
+    package static let limit = 10_000_000
+
+    /// Returns the ids; text that has none stays as it is, so that it fails by itself.
+    package static func ids(in arguments: [String]) throws(ClientFailure) -> [String] {
+        var ids: [String] = []
+        for argument in arguments {
+            guard argument == ChunkReader.standardInput else {
+                ids.append(id(in: argument))
+                continue
+            }
+            do throws(ClusterError) {
+                var lines = try LineReader(STDIN_FILENO, named: "standard input")
+                while let line = try lines.next() {
+                    guard let field = ListEntry.firstField(of: line)?.field, field != "dir" else {
+                        continue
+                    }
+                    guard ids.count < limit else {
+                        throw lines.failure("a command takes at most \(limit) ids")
+                    }
+                    ids.append(id(in: field))
+                }
+            } catch {
+                throw ClientFailure(error.description)
+            }
+        }
+        return ids
+    }
+
+    /// Finds the id in any form of a file's URL, whose server is ignored because volumes move.
+    static func id(in text: String) -> String {
+        let words = text.split(whereSeparator: \.isWhitespace)
+        guard words.count == 1 else { return text }
+        let parts = words[0].prefix { $0 != "?" && $0 != "#" }.split(separator: "/")
+        let candidates = parts.indices.lazy.flatMap {
+            [String(parts[$0]), parts[$0...].prefix(2).joined(separator: ",")]
+        }
+        for candidate in candidates.map({ String($0.prefix { $0 != "." }) }) {
+            guard let id = try? FileID(candidate) else { continue }
+            return candidate.contains("%") ? id.description : candidate
+        }
+        return text
+    }
+}

@@ -1,0 +1,88 @@
+internal import HTTPClient
+internal import Model
+internal import Synchronization
+
+/// Reads files from whichever replica answers, through restarts and broken connections.
+final class FileReader: Sendable {
+    private static let volumeLimit = 16_384
+
+    private let cluster: ClusterClient
+    /// The locations of volumes, if reads need no token; a token takes a lookup for each file.
+    private let known = Mutex<[VolumeID: Locations]>([:])
+
+    init(_ cluster: ClusterClient) { self.cluster = cluster }
+
+    func head(_ fid: String) async throws(ClusterError) -> ClusterClient.Response {
+        try await read(fid, "checking \(fid)", into: nil)
+    }
+
+    /// Writes the whole file to `file`, and returns the headers of the last response.
+    func download(_ fid: String, into file: TargetFile) async throws(ClusterError) -> ResponseHead {
+        try await read(fid, "downloading \(fid)", into: file).head
+    }
+
+    private func read(_ fid: String, _ what: String, into file: TargetFile?)
+        async throws(ClusterError) -> ClusterClient.Response
+    {
+        guard let volume = (try? FileID(fid))?.volume else { throw .badFileID(fid) }
+        var wait = Patience.Wait(for: "a replica", cluster)
+        var (cached, furthest) = (known.withLock { $0[volume] }, UInt64(0))
+        while true {
+            let locations = if let cached { cached } else { try await locate(fid, in: volume) }
+            do throws(ClusterError) {
+                return try await read(fid, what, at: locations, into: file)
+            } catch {
+                if case .local = error { throw error }
+                guard cached.take() == nil else { continue }
+                let length = file?.length ?? 0
+                if length > furthest { wait.restart() }
+                furthest = max(furthest, length)
+                guard error.isPassing else { throw error }
+                try await wait.pause(after: error)
+            }
+        }
+    }
+
+    private func locate(_ fid: String, in volume: VolumeID) async throws(ClusterError) -> Locations
+    {
+        let locations = try await cluster.locate(fid, forReading: true)
+        known.withLock { known in
+            if known.count == Self.volumeLimit { known.removeAll() }
+            known[volume] = locations.token == nil ? locations : nil
+        }
+        return locations
+    }
+
+    /// Tries each replica once; a passing failure outweighs the others, since that replica may have the file.
+    private func read(
+        _ fid: String, _ what: String, at locations: Locations, into file: TargetFile?
+    )
+        async throws(ClusterError) -> ClusterClient.Response
+    {
+        var failures: [ClusterError] = []
+        for url in locations.urls {
+            var request = ClusterRequest(url, "/\(fid)", method: file == nil ? "HEAD" : "GET")
+            request.authorize(locations.token)
+            request.headers = file?.continuation ?? []
+            do throws(ClusterError) {
+                let response =
+                    if let file { try await cluster.save(what, request, in: file) } else {
+                        try await cluster.ask(what, request)
+                    }
+                guard [200, 206].contains(response.status) else {
+                    let text = response.status == 404 ? "no such file" : response.errorMessage
+                    throw .refused(what: what, address: url, status: response.status, text: text)
+                }
+                // A hung server must not delay every further file of the volume.
+                if !failures.isEmpty, let volume = (try? FileID(fid))?.volume {
+                    known.withLock { $0[volume]? = Locations(urls: [url], token: nil) }
+                }
+                return response
+            } catch {
+                if case .local = error { throw error }
+                failures.append(error)
+            }
+        }
+        throw failures.last(where: \.isPassing) ?? failures.last ?? .badFileID(fid)
+    }
+}

@@ -1,0 +1,67 @@
+internal import Synchronization
+
+/// The ids that may hold data which no result names: unfinished files' chunks, and unanswered uploads.
+final class Orphans: Sendable {
+    /// The most unanswered uploads that are remembered.
+    private static let limit = 100_000
+    private static let waitSeconds = 5
+
+    private let cluster: ClusterClient
+    private let doubtful = Mutex<[String]>([])
+
+    init(_ cluster: ClusterClient) {
+        var cluster = cluster
+        // The clean-up also follows an interruption, or a wait that has run out.
+        cluster.patience = Patience(seconds: Self.waitSeconds)
+        cluster.patience.noteContact()
+        self.cluster = cluster
+    }
+
+    func noteDoubtful(_ fid: String) {
+        doubtful.withLock { if $0.count < Self.limit { $0.append(fid) } }
+    }
+
+    /// Deletes the unanswered uploads; their servers have had time to return by the end of a run.
+    func deleteDoubtful() async {
+        let left = await delete(doubtful.withLock { exchange(&$0, with: []) })
+        guard !left.isEmpty else { return }
+        cluster.console?.notice(
+            "failed attempts may have left copies; delete them later: "
+                + left.map(\.fid).joined(separator: " "))
+    }
+
+    func delete(chunks: [String]) async {
+        for (fid, error) in await delete(chunks) {
+            cluster.console?.notice("cannot delete the orphaned chunk \(fid): \(error)")
+        }
+    }
+
+    /// Returns the files that may still exist.
+    func delete(_ fids: [String]) async -> [(fid: String, error: ClusterError)] {
+        var left: [(fid: String, error: ClusterError)] = []
+        await OrderedWork.run(fids, parallel: 8) { fid -> (String, ClusterError)? in
+            do throws(ClusterError) {
+                try await self.delete(one: fid)
+                return nil
+            } catch {
+                return error.status == 404 ? nil : (fid, error)
+            }
+        } deliver: {
+            if let failure = $0 { left.append(failure) }
+        }
+        return left
+    }
+
+    private func delete(one fid: String) async throws(ClusterError) {
+        var wait = Patience.Wait(for: "the removal of unfinished uploads", cluster)
+        while true {
+            do throws(ClusterError) {
+                _ = try await cluster.delete(fid)
+                return
+            } catch {
+                guard error.isRetryable else { throw error }
+                try await wait.pause(after: error)
+            }
+        }
+    }
+}

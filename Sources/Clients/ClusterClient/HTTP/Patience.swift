@@ -1,0 +1,70 @@
+internal import Synchronization
+
+/// Decides how long a command's requests wait for restarts and elections.
+///
+/// Once one request has waited in vain, no other waits, so that an outage does not cost the whole
+/// time again for each of a million files.
+package final class Patience: Sendable {
+    package static let standardSeconds = 30
+    /// The wait after which its reason is shown.
+    static let quietTime = Duration.seconds(3)
+
+    private struct State {
+        var hasContact = false, hasRunOut = false, isStopped = false
+        var lastNotice: ContinuousClock.Instant?
+    }
+
+    private let seconds: Int
+    private let state = Mutex(State())
+
+    package init(seconds: Int = standardSeconds) {
+        self.seconds = min(max(0, seconds), Int(Int32.max))
+    }
+
+    /// Whether any server has responded; until then, a wrong address is likelier than a restart.
+    var hasContact: Bool { state.withLock { $0.hasContact } }
+    package var hasRunOut: Bool { state.withLock { $0.hasRunOut } }
+    /// Whether the user has interrupted the command, so that no further work may begin.
+    package var isStopped: Bool { state.withLock { $0.isStopped } }
+
+    func noteContact() { state.withLock { $0.hasContact = true } }
+    package func stop() { state.withLock { $0.isStopped = true } }
+
+    /// The failures of one request in a row.
+    struct Wait {
+        private let patience: Patience
+        private let console: (any Console)?
+        private let subject: String
+        private var began: ContinuousClock.Instant?
+
+        init(for subject: String, _ cluster: ClusterClient) {
+            (patience, console, self.subject) = (cluster.patience, cluster.console, subject)
+        }
+
+        var elapsed: Duration { began.map { .now - $0 } ?? .zero }
+
+        /// Starts the time anew, because the request has made progress.
+        mutating func restart() { began = nil }
+
+        /// Returns when the request should be repeated, or throws its error.
+        mutating func pause(after error: ClusterError) async throws(ClusterError) {
+            let (began, limit) = (began ?? .now, Duration.seconds(patience.seconds))
+            self.began = began
+            let waited = elapsed
+            let (isOver, isNews) = patience.state.withLock { state in
+                if waited >= limit { state.hasRunOut = true }
+                // Concurrent requests wait for the same thing.
+                let isNews =
+                    waited >= Patience.quietTime && state.lastNotice.map { $0 < began } != false
+                if isNews { state.lastNotice = .now }
+                return (state.hasRunOut || state.isStopped, isNews)
+            }
+            guard !isOver else { throw error }
+            if isNews {
+                console?.notice(
+                    "waiting up to \(patience.seconds) s for \(subject): \(error.cause)")
+            }
+            try? await Task.sleep(for: min(max(waited / 4, .milliseconds(50)), .seconds(1)))
+        }
+    }
+}

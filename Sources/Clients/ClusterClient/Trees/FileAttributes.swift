@@ -1,0 +1,45 @@
+internal import Glibc
+
+/// What a list keeps of a file or directory, besides its path and content.
+struct FileAttributes: Sendable, Equatable {
+    var size: UInt64
+    var seconds: Int
+    var nanoseconds: Int32 = 0
+    /// The permission bits; `nil` if the list has none.
+    var mode: UInt16?
+
+    /// Whether the content counts as unchanged, as it does for rsync.
+    func hasContent(of other: FileAttributes) -> Bool {
+        (size, seconds, nanoseconds) == (other.size, other.seconds, other.nanoseconds)
+    }
+
+    /// Whether a downloaded file is this one; some file systems round the time down.
+    func isSaved(as saved: FileAttributes) -> Bool {
+        (size, seconds) == (saved.size, saved.seconds)
+            && [1, 100, 1000, 10_000_000, 1_000_000_000].contains {
+                nanoseconds / $0 * $0 == saved.nanoseconds
+            }
+    }
+
+    /// Sets the time and the mode, and returns `errno` if that fails.
+    func apply(to descriptor: CInt, isDirectory: Bool) -> CInt? {
+        // A file belongs to whoever downloads it, and must not run with that user's rights.
+        let mask: UInt16 = isDirectory ? 0o7777 : 0o777
+        if let mode, fchmod(descriptor, mode_t(mode & mask)) != 0, errno != EPERM,
+            errno != EOPNOTSUPP
+        {
+            return errno
+        }
+        let time = timespec(tv_sec: seconds, tv_nsec: Int(nanoseconds))
+        return unsafe futimens(descriptor, [time, time]) == 0 ? nil : errno
+    }
+}
+
+extension FileAttributes {
+    init(_ status: stat) {
+        size = status.st_mode & S_IFMT == S_IFDIR ? 0 : UInt64(max(0, status.st_size))
+        seconds = min(
+            max(status.st_mtim.tv_sec, UTCTime.range.lowerBound), UTCTime.range.upperBound)
+        (nanoseconds, mode) = (Int32(status.st_mtim.tv_nsec), UInt16(status.st_mode & 0o7777))
+    }
+}

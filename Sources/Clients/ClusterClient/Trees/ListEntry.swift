@@ -1,0 +1,156 @@
+internal import Model
+
+/// One line of a list; `docs/reference/lists.md` has the format.
+///
+/// No field looks like a number, a date or a formula, and all are ASCII without separators. So
+/// they survive whatever encoding, separator and quotes a spreadsheet saves them with.
+struct ListEntry: Sendable, Equatable {
+    struct Problem: Error { let reason: String }
+
+    static let header = "fid\tpath\tversion\tsize\tmodified\tmode"
+    private static let slash = UInt8(ascii: "/")
+
+    /// The file; `nil` for a directory.
+    var id: FileID?
+    /// The path below the tree's root.
+    var path: [UInt8]
+    /// Counts the lines of this path, so that the latest is known even after sorting.
+    var version: UInt32 = 0
+    /// `nil` for a line of `weed upload -o text`.
+    var attributes: FileAttributes?
+
+    var components: [ArraySlice<UInt8>] {
+        path.split(separator: Self.slash, omittingEmptySubsequences: false)
+    }
+
+    var line: String {
+        guard let attributes, let mode = attributes.mode else {
+            preconditionFailure("an entry lacks its attributes")
+        }
+        var escaped = ""
+        for byte in path {
+            let isPlain =
+                (0x21...0x7e).contains(byte) && !Self.isFiller(byte) && !"%#\\".utf8.contains(byte)
+            escaped +=
+                isPlain
+                ? String(Unicode.Scalar(byte))
+                : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+        }
+        return [
+            id.map { "/\($0)" } ?? "dir", "./\(escaped)", "v\(version)", "\(attributes.size)B",
+            UTCTime.text(seconds: attributes.seconds, nanoseconds: attributes.nanoseconds),
+            "0o" + String(0o10000 + mode, radix: 8).dropFirst(),
+        ].joined(separator: "\t")
+    }
+
+    /// Whether a byte separates or quotes fields.
+    private static func isFiller(_ byte: UInt8) -> Bool {
+        switch Unicode.Scalar(byte) {
+        case "\t", " ", ",", ";", "|", "\"", "'": true
+        default: false
+        }
+    }
+
+    /// Splits off the first field, whose own comma may be unquoted; `nil` for a line without an entry.
+    static func firstField(of line: [UInt8]) -> (field: String, rest: ArraySlice<UInt8>)? {
+        let rest = line.drop(while: isFiller)
+        var field = rest.prefix { !isFiller($0) }
+        if let last = field.last, (0x30...0x39).contains(last),
+            rest[field.endIndex...].first == UInt8(ascii: ",")
+        {
+            field = rest[..<rest[(field.endIndex + 1)...].prefix { !isFiller($0) }.endIndex]
+        }
+        let text = String(decoding: field, as: UTF8.self)
+        guard !["", "fid", "sep="].contains(text.lowercased()), field.first != UInt8(ascii: "#")
+        else { return nil }
+        return (text, rest[field.endIndex...])
+    }
+
+    /// Parses a line, or returns `nil` for a blank line, a comment or the header.
+    static func parse(_ line: [UInt8]) throws(Problem) -> ListEntry? {
+        guard let (first, rest) = firstField(of: line) else { return nil }
+        guard String(validating: line, as: UTF8.self) != nil else {
+            throw Problem(reason: "it is not UTF-8 or UTF-16; save the list as UTF-8")
+        }
+        let isFull = first.utf8.first == slash
+        var entry = ListEntry(id: try? FileID(isFull ? String(first.dropFirst()) : first), path: [])
+        guard entry.id != nil || first == "dir" else {
+            throw expected("a file id such as /3,01637037d6", first.utf8)
+        }
+        if isFull || entry.id == nil {
+            try entry.readFields(rest)
+        } else {
+            // Nothing is escaped in this form, so only an untouched line is unambiguous.
+            guard rest.first == 0x09, !rest.dropFirst().contains(0x09) else {
+                throw expected("a tab and a path, as from weed upload -o text", rest)
+            }
+            entry.path = Array(rest.dropFirst())
+        }
+        guard !entry.path.contains(0),
+            entry.components.allSatisfy({ $0.count > 2 || $0.contains { $0 != 0x2e } })
+        else { throw expected("a path within the directory, without . or ..", entry.path) }
+        return entry
+    }
+
+    private mutating func readFields(_ rest: ArraySlice<UInt8>) throws(Problem) {
+        let words = rest.split(whereSeparator: Self.isFiller)
+        guard words.count >= 5, words[0].starts(with: "./".utf8) else {
+            throw Self.expected(
+                "./path, version, size, time and mode", rest.drop(while: Self.isFiller))
+        }
+        let last = Array(words.suffix(4))
+        func number(
+            _ word: ArraySlice<UInt8>, _ prefix: String, _ suffix: String = "", radix: Int = 10
+        ) -> UInt64? {
+            guard word.starts(with: prefix.utf8),
+                word.suffix(suffix.utf8.count).elementsEqual(suffix.utf8)
+            else { return nil }
+            return UInt64(
+                String(
+                    decoding: word.dropFirst(prefix.utf8.count).dropLast(suffix.utf8.count),
+                    as: UTF8.self), radix: radix)
+        }
+        guard last[3].count == 6, let mode = number(last[3], "0o", radix: 8) else {
+            throw Self.expected("a mode such as 0o0644", last[3])
+        }
+        guard let time = UTCTime.parse(last[2]) else {
+            throw Self.expected("a time such as 2026-01-31T14:05:00.000000000Z", last[2])
+        }
+        guard let size = number(last[1], "", "B") else {
+            throw Self.expected("a size such as 100B", last[1])
+        }
+        guard let count = number(last[0], "v"), count < Int32.max else {
+            throw Self.expected("a version such as v1", last[0])
+        }
+        // A path that was edited by hand may have spaces, but a tab means that lines were joined.
+        let name = rest[words[0].startIndex + 2..<words[words.count - 5].endIndex]
+        guard !name.contains(where: { $0 != 0x20 && Self.isFiller($0) }) else {
+            throw Self.expected("one path, with separators and quotes written like %2C", name)
+        }
+        (path, version) = (try Self.unescaped(name), UInt32(count))
+        attributes = FileAttributes(
+            size: size, seconds: time.seconds, nanoseconds: time.nanoseconds, mode: UInt16(mode))
+    }
+
+    private static func unescaped(_ text: ArraySlice<UInt8>) throws(Problem) -> [UInt8] {
+        let parts = text.split(separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
+        var bytes = Array(parts[0])
+        for part in parts.dropFirst() {
+            guard part.count >= 2,
+                let byte = UInt8(String(decoding: part.prefix(2), as: UTF8.self), radix: 16)
+            else {
+                throw expected(
+                    "two hexadecimal digits after each %, and %25 for the sign itself", text)
+            }
+            bytes += [byte] + part.dropFirst(2)
+        }
+        return bytes
+    }
+
+    private static func expected(_ wanted: String, _ found: some Collection<UInt8>) -> Problem {
+        Problem(
+            reason:
+                "expected \(wanted), found \(String(decoding: found.prefix(100), as: UTF8.self).debugDescription)"
+        )
+    }
+}

@@ -1,0 +1,46 @@
+internal import Glibc
+package import Platform
+
+/// A directory that is written to through its descriptor, so that no symbolic link leads out of it.
+package final class OpenDirectory: Sendable {
+    package let descriptor: CInt
+    let path: String
+
+    /// Opens a directory that the user has named, which may itself be a link.
+    package convenience init(_ path: String) throws(DiskError) {
+        try self.init(unsafe open(PathText.path(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC), path)
+    }
+
+    private init(_ descriptor: CInt, _ path: String) throws(DiskError) {
+        guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
+        (self.descriptor, self.path) = (descriptor, path)
+    }
+
+    deinit { close(descriptor) }
+
+    /// Whether a volume server keeps its data here, and could take a new file for its own.
+    package var holdsVolumes: Bool { status(of: "vol_dir.uuid") != nil }
+
+    /// Opens a subdirectory, and unless `mode` is `nil`, creates it if necessary.
+    ///
+    /// Returns `nil` if the name is taken by a file, a symbolic link or a server's data directory.
+    package func enter(_ name: String, creating mode: UInt16? = 0o777) throws(DiskError)
+        -> OpenDirectory?
+    {
+        let (bytes, path) = (PathText.path(name), "\(path)/\(name)")
+        if let mode, unsafe mkdirat(descriptor, bytes, mode_t(mode)) != 0, errno != EEXIST {
+            throw DiskError(call: "mkdir", path: path, code: errno)
+        }
+        let opened = unsafe openat(
+            descriptor, bytes, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        guard opened >= 0 || errno != ENOTDIR && errno != ELOOP else { return nil }
+        let child = try OpenDirectory(opened, path)
+        return child.holdsVolumes ? nil : child
+    }
+
+    func status(of name: String) -> stat? {
+        var status = stat()
+        return unsafe fstatat(descriptor, PathText.path(name), &status, AT_SYMLINK_NOFOLLOW) == 0
+            ? status : nil
+    }
+}

@@ -1,0 +1,7 @@
+/// The result of uploading or downloading a tree.
+package struct TreeTotals: Sendable {
+    package internal(set) var transferred = 0, unchanged = 0, failed = 0
+    package internal(set) var bytes: UInt64 = 0
+    /// The failure that ended the run early, because every further file would have met it too.
+    package internal(set) var obstacle: ClusterError?
+}
