@@ -122,7 +122,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("sta", "status"), ("help volume li", "list"), ("volume delete 3 -ye", "-yes"),
+        ("sta", "stat status"), ("help volume li", "list"), ("volume delete 3 -ye", "-yes"),
         ("volume list -master a:1 --sta", "--state"), ("-v=1 raft -master=a:1 tr", "transfer"),
         ("volume list -state=mi", "-state=missing"), ("status -o ", "text json"),
         ("backup -dir ", ""),

@@ -27,7 +27,7 @@ import Testing
         else { throw UsageError("it asks for help") }
         let command = try #require(task as? UploadCommand)
         #expect(command.dir == nil && command.uploadOptions == UploadOptions())
-        return (command.master.argument, notes.joined())
+        return (command.transfer.master.argument, notes.joined())
     }
 
     @Test(arguments: [

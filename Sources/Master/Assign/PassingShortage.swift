@@ -40,7 +40,10 @@ struct PassingShortage {
                 && topology.serverKey(row.serverID) == nil
                 && topology.servers.keys(at: row.url).isEmpty
         }
-        return away.map(\.url).min().map { "\($0) is not connected" }
+        let urls = Set(away.map(\.url)).sorted()
+        guard !urls.isEmpty else { return nil }
+        return urls.prefix(5).joined(separator: ", ") + (urls.count > 5 ? " and others" : "")
+            + (urls.count == 1 ? " is" : " are") + " not connected"
     }
 
     private var volumeCause: String? {

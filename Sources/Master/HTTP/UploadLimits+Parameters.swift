@@ -6,25 +6,25 @@ extension UploadLimits {
         throws(ParameterError)
     {
         let (flag, size, types) = (
-            parameters["uploadOnly"], parameters["maxBytes"], parameters["types"]
+            parameters["uploadOnly"], parameters.all("maxBytes").first, parameters.all("types")
         )
-        guard !(flag.isEmpty || flag == "false") || !size.isEmpty || !types.isEmpty else {
+        guard !(flag.isEmpty || flag == "false") || size != nil || !types.isEmpty else {
             return nil
         }
         func require(_ condition: Bool, _ text: String) throws(ParameterError) {
             guard condition else { throw ParameterError(description: text) }
         }
-        self.init(maxBytes: UInt64(size))
+        self.init(maxBytes: size.flatMap { UInt64($0) })
         try require(
             flag.isEmpty || flag == "true",
             "uploadOnly must be true, which maxBytes and types imply")
-        try require(size.isEmpty || maxBytes != nil, "maxBytes must be a number of bytes")
+        try require(size == nil || maxBytes != nil, "maxBytes must be a number of bytes")
         try require(count == 1, "a token with limits is for one file: leave out count")
         try require(
             keys().isRequired,
             "limits need write tokens: set and enforce jwt.signing.key in security.toml")
         guard !types.isEmpty else { return }
-        let patterns = parameters.all("types").flatMap { $0.split { ", ".contains($0) } }.map(
+        let patterns = types.flatMap { $0.split { ", ".contains($0) } }.map(
             String.init)
         try require(
             (1...Self.typeLimit).contains(patterns.count) && patterns.allSatisfy(Self.isPattern),

@@ -8,13 +8,13 @@ public final class AccessControl: Sendable {
     public static let refusalHeader: StaticString = "x-weed-refusal"
 
     private let current: Mutex<AccessPolicy>
-    private let hasReadKey: Atomic<Bool>
+    private let isGuardingReads: Atomic<Bool>
     private let reloadFailed = Atomic(false)
 
     /// Creates an instance with an initial policy.
     public init(_ policy: AccessPolicy = AccessPolicy()) {
         current = Mutex(policy)
-        hasReadKey = Atomic(policy.readTokens.hasKey)
+        isGuardingReads = Atomic(policy.guardsReads)
     }
 
     /// The policy in effect.
@@ -28,8 +28,8 @@ public final class AccessControl: Sendable {
         current.withLock { !$0.writeTokens.hasKey && $0.admits(caller) }
     }
 
-    /// Whether reads may need a token; lock-free, because every read checks it.
-    public var guardsReads: Bool { hasReadKey.load(ordering: .relaxed) }
+    /// Whether the policy affects reads; lock-free, because every read checks it.
+    public var guardsReads: Bool { isGuardingReads.load(ordering: .relaxed) }
 
     /// Whether the last reload failed, so that the settings on disk are not those in effect.
     package var hasFailedReload: Bool {
@@ -41,7 +41,7 @@ public final class AccessControl: Sendable {
     public func replace(with policy: AccessPolicy) {
         current.withLock {
             $0 = policy
-            hasReadKey.store(policy.readTokens.hasKey, ordering: .relaxed)
+            isGuardingReads.store(policy.guardsReads, ordering: .relaxed)
         }
     }
 }

@@ -16,6 +16,7 @@ public struct AccessPolicy: Sendable {
     public var showsPage = false
     /// Whether a token with ``UploadLimits`` is valid from outside the white list.
     package var takesPublicUploads = false
+    var guardsReads: Bool { readTokens.hasKey || takesPublicUploads }
     private let whiteList: NetworkList
 
     /// Creates a policy that admits the given networks, or this machine if the list is empty.

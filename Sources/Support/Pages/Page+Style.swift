@@ -43,7 +43,8 @@ extension Page {
         #contents{position:sticky;top:0;z-index:1;flex-wrap:nowrap;overflow-x:auto;white-space:nowrap;gap:1.25rem;
         margin:-.75rem 0 1rem;background:var(--back);border-bottom:1px solid var(--line);font-size:.925rem}
         #contents a{padding:.6rem 0;text-decoration:none}section{scroll-margin-top:3.5rem}
-        .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));gap:1rem 1.5rem;margin-bottom:.5rem}
+        .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));
+        gap:1rem 1.5rem;margin-bottom:.5rem}
         figure{margin:0}figcaption{color:var(--soft);font-size:.85rem}
         figcaption b{display:block;color:var(--text);font-size:1.25rem;font-weight:400}
         figure small{display:flex;flex-wrap:wrap;justify-content:space-between;gap:0 .5rem;font-size:.75rem}

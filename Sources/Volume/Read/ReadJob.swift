@@ -286,11 +286,14 @@ struct ReadJob: Sendable {
 
     /// Sends a response, using `stream` for the body if it was prefetched.
     func send(_ response: ReadResponse, _ stream: ReadStream? = nil) {
-        guard context.access.guardsReads, context.access.policy.readTokens.isRequired else {
-            return write(response, stream)
-        }
+        guard context.access.guardsReads else { return write(response, stream) }
         var response = response
-        response.becomePrivate()
+        let policy = context.access.policy
+        if policy.readTokens.isRequired { response.becomePrivate() }
+        // Any file may be a stranger's, and a URL can have it served as a page.
+        if policy.takesPublicUploads {
+            response.extras.append(("Content-Security-Policy", "script-src 'none'"))
+        }
         write(response, stream)
     }
 

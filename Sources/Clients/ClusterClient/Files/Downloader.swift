@@ -84,7 +84,8 @@ package final class Downloader: Sendable {
         _ fid: String
     ) async throws(ClusterError) -> (file: TargetFile, head: ResponseHead) {
         let file = try TargetFile(in: directory, progress: progress)
-        return (file, try await reader.download(fid, into: file))
+        let head = try await reader.download(fid, into: file)
+        return (file, head)
     }
 
     /// Reserves and returns the file name under which a download is saved.

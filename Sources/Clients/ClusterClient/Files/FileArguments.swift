@@ -7,8 +7,12 @@ package enum FileArguments {
     package static let limit = 10_000_000
 
     /// Returns the ids; text that has none stays as it is, so that it fails by itself.
-    package static func ids(in arguments: [String]) throws(ClientFailure) -> [String] {
-        var ids: [String] = []
+    ///
+    /// With `skipsRepeats`, an id counts once in standard input, as a list can have it on several lines.
+    package static func ids(in arguments: [String], skipsRepeats: Bool = false)
+        throws(ClientFailure) -> [String]
+    {
+        var (ids, seen) = ([String](), Set<String>())
         for argument in arguments {
             guard argument == ChunkReader.standardInput else {
                 ids.append(id(in: argument))
@@ -20,10 +24,14 @@ package enum FileArguments {
                     guard let field = ListEntry.firstField(of: line)?.field, field != "dir" else {
                         continue
                     }
+                    guard field.first != "[", field.first != "{" else {
+                        throw lines.failure(
+                            "expected ids, found JSON; weed upload prints plain ids with -o text")
+                    }
                     guard ids.count < limit else {
                         throw lines.failure("a command takes at most \(limit) ids")
                     }
-                    ids.append(id(in: field))
+                    if !skipsRepeats || seen.insert(field).inserted { ids.append(id(in: field)) }
                 }
             } catch {
                 throw ClientFailure(error.description)

@@ -12,8 +12,7 @@ final class Orphans: Sendable {
     init(_ cluster: ClusterClient) {
         var cluster = cluster
         // The clean-up also follows an interruption, or a wait that has run out.
-        cluster.patience = Patience(seconds: Self.waitSeconds)
-        cluster.patience.noteContact()
+        cluster.patience = Patience(seconds: Self.waitSeconds, waitsAtStart: true)
         self.cluster = cluster
     }
 

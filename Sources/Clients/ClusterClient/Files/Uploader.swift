@@ -31,6 +31,9 @@ package struct Uploader: Sendable {
     /// Deletes what failed attempts may have stored; call it after the last upload.
     package func cleanUp() async { await orphans.deleteDoubtful() }
 
+    /// Deletes a stored file whose id nobody has been told.
+    func discard(_ result: UploadResult) async { await orphans.delete(chunks: [result.fid]) }
+
     /// Stores a file or pipe from the command line, under the assigned id if possible.
     package func store(argument path: String, as name: String?, at assignment: Assignment) async
         -> UploadResult

@@ -15,9 +15,11 @@ package final class Patience: Sendable {
     }
 
     private let seconds: Int
-    private let state = Mutex(State())
+    private let state: Mutex<State>
 
-    package init(seconds: Int = standardSeconds) {
+    /// With `waitsAtStart`, even the first request waits for a master.
+    package init(seconds: Int = standardSeconds, waitsAtStart: Bool = false) {
+        state = Mutex(State(hasContact: waitsAtStart))
         self.seconds = min(max(0, seconds), Int(Int32.max))
     }
 

@@ -105,7 +105,13 @@ package final class TreeUpload: Sendable {
         if let failure = result.failure { throw failure }
         entry.id = try? FileID(result.fid)
         guard entry.id != nil || isDryRun else { throw .badFileID(result.fid) }
-        // The time is that from before the upload, so the next run sees any change since then.
+        // The copy of a changing file may be a mix of two versions, and must not replace a good one.
+        if !isDryRun, let now = try? SourceFile.status(path),
+            entry.attributes?.hasContent(of: FileAttributes(now)) == false
+        {
+            await uploader.discard(result)
+            throw .local(path: path, why: "changed during its upload, so it was not stored")
+        }
         entry.attributes?.size = result.size
         try record(entry)
         (result.path, result.earlierFid) = (tree.relative(path), earlier?.description)
@@ -114,11 +120,6 @@ package final class TreeUpload: Sendable {
                 totals.transferred + 1, totals.bytes + result.size
             )
             report(result)
-        }
-        if let now = try? SourceFile.status(path),
-            entry.attributes?.hasContent(of: FileAttributes(now)) == false
-        {
-            throw .local(path: path, why: "changed during its upload")
         }
     }
 

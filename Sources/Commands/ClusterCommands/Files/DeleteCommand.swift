@@ -66,7 +66,7 @@ struct DeleteCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
-        let fids = try FileArguments.ids(in: arguments)
+        let fids = try FileArguments.ids(in: arguments, skipsRepeats: true)
         let obstacles = obstacles(fids)
         try ClusterClient.with(
             masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
@@ -85,7 +85,7 @@ struct DeleteCommand: Previewable {
     }
 
     func run() throws {
-        let fids = try FileArguments.ids(in: arguments)
+        let fids = try FileArguments.ids(in: arguments, skipsRepeats: true)
         let bar = ProgressBar("delete", total: UInt64(fids.count), unit: .items("files"))
         defer { bar.finish() }
         let outcomes = try ClusterClient.with(

@@ -32,7 +32,8 @@ struct TransferFlags: Sendable {
             "Seconds to wait for a restart or an election. Default: \(Patience.standardSeconds)"
                 + (listHelp == nil ? "." : ", or \(Self.listSeconds) with -list."))
         patience = Patience(
-            seconds: seconds ?? (list == nil ? Patience.standardSeconds : Self.listSeconds))
+            seconds: seconds ?? (list == nil ? Patience.standardSeconds : Self.listSeconds),
+            waitsAtStart: seconds != nil || list != nil)
         isVerbose = flags.isOn("debug", "Log every request to standard error.")
         usesPublicURL = flags.usesPublicURL
     }
@@ -66,7 +67,7 @@ struct TransferFlags: Sendable {
         }
         guard !patience.isStopped else { throw CommandFailure("interrupted; \(next)") }
         guard totals.failed == 0 else {
-            throw CommandFailure("\(totals.failed) failed, see above; \(next)")
+            throw CommandFailure("\(totals.failed) failed, see above; correct that, and \(next)")
         }
     }
 }

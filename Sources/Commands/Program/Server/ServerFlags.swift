@@ -305,8 +305,8 @@ struct VolumeFlags {
             prefix + "cachedUploadMBps", default: 200,
             """
             Write rate in MB/s above which uploads of 512 KiB to 8 MiB bypass the page cache, so \
-            that they do not evict cached reads. Larger synced uploads always bypass it; 0 turns \
-            direct writes off.
+            that they do not evict cached reads. Larger synced uploads and copies of volumes \
+            always bypass it; 0 turns direct writes off.
             """)
         preStopSeconds = flags.value(
             prefix + "preStopSeconds", default: isPart ? 0 : 10,
