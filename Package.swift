@@ -52,7 +52,10 @@ let package = Package(
         // docs/design/architecture.md describes each module.
 
         // MARK: Command line
-        .executableTarget(name: "weed", dependencies: ["Program"], swiftSettings: strict),
+        .executableTarget(
+            name: "weed", dependencies: ["Program"], swiftSettings: strict,
+            // The loader binds all symbols at the start, so that it can make their table read-only.
+            linkerSettings: [.unsafeFlags(["-Xlinker", "-z", "-Xlinker", "now"])]),
         cold(
             "Commands/Program",
             [

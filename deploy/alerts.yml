@@ -6,7 +6,8 @@ groups:
   - name: weed
     rules:
       - alert: WeedServerDown
-        expr: up{job=~"seaweedfs-.*"} == 0
+        # A target in a job of another name counts if it has been a server within a week.
+        expr: up{job=~"seaweedfs-.*"} == 0 or up == 0 and on (job, instance) last_over_time(SeaweedFS_build_info[7d])
         for: 2m
         annotations:
           summary: "{{ $labels.instance }} is down"

@@ -3,7 +3,7 @@ global:
   scrape_interval: 15s
 rule_files: [alerts.yml]
 scrape_configs:
-  # The alerts and the dashboard expect job names that start with "seaweedfs-". List each process once, or sums count it twice.
+  # In a job named "seaweedfs-…", even a server that has never been up raises an alert. List each process once, or sums count it twice.
   - job_name: seaweedfs-server
     static_configs:
       - targets: [10.0.0.1:9327, 10.0.0.2:9327, 10.0.0.3:9327]

@@ -130,6 +130,14 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedServerDown", alertstate="firing"})', eval_time: 2m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedServerDown", alertstate="firing"})', eval_time: 3m, exp_samples: [{value: 1}]}
+  - name: a pod is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="pods", instance="a"}', values: 1 0x19}
+      - {series: 'SeaweedFS_build_info{job="pods", instance="a"}', values: 1 stale}
+      - {series: 'up{job="pods", instance="b"}', values: 1 0x19}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedServerDown", alertstate="firing"})', eval_time: 15m, exp_samples: [{value: 1}]}
   - name: a directory rejects writes
     interval: 1m
     input_series:

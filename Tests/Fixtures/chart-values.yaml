@@ -9,9 +9,20 @@ volume:
   tolerations: [{key: storage, operator: Exists}]
   extraArgs: [-accessLog=-]
   rackFromZone: true
+  dataCenter: east
+  affinity:
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - {weight: 1, podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: database}}}}
 spread: {nodes: preferred, zones: required}
-tokens: {secret: weed-tokens}
+tokens: {secret: weed-tokens, publicUploads: true}
 extraEnv: [{name: WEED_LOG_JSON, value: "true"}]
 tls: {secret: weed-tls}
 metrics: {enabled: true}
-backup: {enabled: true}
+backup: {enabled: true, tolerations: [{key: storage, operator: Exists}]}
+podLabels: {team: storage}
+podAnnotations: {example.com/note: "a: b"}
+podSecurityContext: {runAsUser: 1000650000}
+serviceAccountName: default
+trustedProxies: [10.9.0.0/24]
+ingress: {enabled: true, host: files.example, className: nginx, tlsSecret: files}

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Checks the image and the Helm chart without a container engine or a registry: containers.py [--only image,api,chart]
+"""Checks the image and the Helm chart without a container engine or a registry: containers.py [--only names,image,api,chart]
 
+  names  The chart keeps its names, selectors and claims, and as a dependency leaves the release's name alone.
   image  buildah builds deploy/Containerfile on a base from debootstrap, and the examples of deploy.py run in it.
   api    helm lints the chart, and a real API server admits its pods under Pod Security "restricted", without a warning.
   chart  The chart runs in the image with all its options: TLS, tokens, two disks, metrics and the backup job. A rolling
@@ -34,6 +35,7 @@ from deploy import ROOT, WEED, Host, Lab, curl, kubelet, skip
 CHART, ALL_OPTIONS = ROOT / "deploy/helm/weed", ROOT / "Tests/Fixtures/chart-values.yaml"
 NAME_LAG_SECONDS = 30
 PROGRAMS = {
+    "names": ["helm"],
     "image": ["buildah", "debootstrap"],
     "api": ["helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd"],
     "chart": ["buildah", "debootstrap", "helm"],
@@ -74,6 +76,24 @@ def build_image(scratch):
     for name in "hosts", "resolv.conf":
         (root / "etc" / name).touch()
     return str(root)
+
+
+def check_names(scratch):
+    def render(chart, *values):
+        return {(one["kind"], one["metadata"]["name"]): one for one in deploy.yaml(None, run("helm", "template", "shop", chart, *values)) if one}
+
+    alone = render(CHART, "--set", "podLabels.app=other,platformAssignsUser=true")
+    assert {name for _, name in alone} == {"shop", "shop-master", "shop-volume"}, list(alone)
+    for name in "shop-master", "shop-volume":
+        spec = alone["StatefulSet", name]["spec"]
+        assert spec["selector"] == {"matchLabels": {"app": name}} and spec["template"]["metadata"]["labels"]["app"] == name
+        assert [claim["metadata"] for claim in spec["volumeClaimTemplates"]] == [{"name": "data"}]
+        assert not {"runAsUser", "runAsGroup", "fsGroup"} & set(spec["template"]["spec"]["securityContext"])
+    shutil.copytree(CHART, scratch / "charts/weed")
+    (scratch / "Chart.yaml").write_text(
+        'apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies: [{name: weed, version: "*", condition: weed.enabled}]\n')
+    assert {name for _, name in render(scratch, "--set", "weed.enabled=true")} == {"shop-weed", "shop-weed-master", "shop-weed-volume"}
+    assert render(scratch, "--set", "weed.fullnameOverride=shop") == render(CHART)
 
 
 def check_api(scratch):
@@ -237,6 +257,8 @@ def run_isolated(part):
     """Runs a part in this process, which gets a network of its own."""
     assert deploy.isolate()
     with tempfile.TemporaryDirectory() as directory:
+        if part == "names":
+            return check_names(Path(directory))
         if part == "api":
             return check_api(Path(directory))
         lab = Lab(directory, "10.0.0.0/24")
@@ -258,7 +280,7 @@ def main():
             if missing := [name for name in PROGRAMS[part] if not shutil.which(name)] + ["root"] * (os.geteuid() != 0):
                 skip(f"containers {part}", f"it needs {', '.join(missing)}")
                 continue
-            if part != "api" and "IMAGE_ROOT" not in os.environ:
+            if "buildah" in PROGRAMS[part] and "IMAGE_ROOT" not in os.environ:
                 os.environ["IMAGE_ROOT"] = build_image(Path(scratch))
             commands = [[deploy.__file__, name] for name in ["container", "compose", "kubernetes"]]
             for command in commands if part == "image" else [[__file__, "--inside", part]]:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the command lines and probes of the examples in deploy: deploy.py [container|systemd|compose|kubernetes]
+"""Runs the command lines and probes of the examples in deploy: deploy.py [container|systemd|compose|kubernetes|ipv6]
 
 Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
 service manager takes part. Needs root; WEED_BINARY names the binary. With IMAGE_ROOT, as containers.py sets it,
@@ -64,11 +64,12 @@ class Host:
 
     def renumber(self, lag=0):
         """Takes the next free address, as a new container does; its name follows after `lag` seconds."""
-        self.address = str(next(self.lab.addresses))
-        shell(f"ip address flush dev eth0; ip address add {self.address}/24 dev eth0", self.enter)
+        self.ip = str(next(self.lab.addresses))
+        self.address = f"[{self.ip}]" if ":" in self.ip else self.ip
+        shell(f"ip address flush dev eth0; ip address add {self.ip}/{self.lab.suffix} dev eth0", self.enter)
 
         def publish():
-            self.published = self.address
+            self.published = self.ip
             self.lab.publish()
 
         threading.Timer(lag, publish).start() if lag else publish()
@@ -146,11 +147,12 @@ class Lab:
         self.directory, self.hosts, self.servers = Path(directory), [], []
         network = ipaddress.ip_network(network)
         self.addresses, self.gateway = network.hosts(), network[254]
+        self.suffix = f"{network.prefixlen}" + " nodad" * (network.version == 6)
         (self.directory / "bin").mkdir()
         (self.directory / "bin/weed").symlink_to(WEED)
         self.publish()
         shell(f"mount --bind {directory}/hosts /etc/hosts; ip link add lan type bridge; "
-              f"ip address add {self.gateway}/24 dev lan; ip link set lan up")
+              f"ip address add {self.gateway}/{self.suffix} dev lan; ip link set lan up")
 
     def publish(self):
         lines = ["127.0.0.1 localhost", *[f"{host.published} {host.name}" for host in self.hosts]]
@@ -240,9 +242,9 @@ def kubelet(host, container, probe):
     port = next(port["containerPort"] for port in container["ports"] if port["name"] == action["port"])
 
     def connects():
-        with socket.socket() as link:
+        with socket.socket(socket.AF_INET6 if ":" in host.ip else socket.AF_INET) as link:
             link.settimeout(5)
-            return link.connect_ex((host.address, port)) == 0
+            return link.connect_ex((host.ip, port)) == 0
 
     return connects if "tcpSocket" in probe else lambda: curl("-k", f"{action['scheme']}://{host.address}:{port}{action['path']}") is not None
 
@@ -320,7 +322,7 @@ def isolate():
 
 
 def main():
-    examples = {"container": container, "systemd": systemd, "compose": compose, "kubernetes": kubernetes}
+    examples = {"container": container, "systemd": systemd, "compose": compose, "kubernetes": kubernetes, "ipv6": kubernetes}
     if len(sys.argv) == 1:
         # They mostly wait, so they run side by side.
         runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
@@ -330,6 +332,10 @@ def main():
         return skip(f"deploy {name}", "network namespaces need root")
     # Compose has to work on whatever subnet the engine gives it.
     subnet = f"172.{random.randrange(16, 32)}.{random.randrange(256)}.0/24" if name == "compose" else "10.0.0.0/24"
+    if name == "ipv6":
+        if not Path("/proc/net/if_inet6").exists():
+            return skip("deploy ipv6", "the kernel has no IPv6")
+        subnet = "fd00:10:244::/64"
     print(f"deploy: {name} on {subnet}")
     with tempfile.TemporaryDirectory() as directory:
         lab = Lab(directory, subnet)

@@ -13,6 +13,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: weed-master
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: master
 spec:
   maxUnavailable: 1
   selector:
@@ -22,6 +26,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: weed-volume
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: volume
 spec:
   maxUnavailable: 1
   selector:
@@ -32,6 +40,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: "weed"
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: master
 spec:
   clusterIP: None
   selector: {app: weed-master}
@@ -43,6 +55,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: weed-master
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: master
 spec:
   clusterIP: None
   # Servers must find each other before they can be ready.
@@ -56,6 +72,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: weed-volume
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: volume
 spec:
   clusterIP: None
   # Servers must find each other before they can be ready.
@@ -69,6 +89,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: weed-master
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: master
 spec:
   serviceName: weed-master
   replicas: 3
@@ -78,25 +102,33 @@ spec:
     matchLabels: {app: weed-master}
   template:
     metadata:
-      labels: {app: weed-master}
+      labels:
+        app: weed-master
+        app.kubernetes.io/component: master
+        app.kubernetes.io/instance: weed
+        app.kubernetes.io/name: weed
     spec:
       # Service variables such as WEED_MASTER_PORT would be read as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
       volumes:
         - {name: temporary, emptyDir: {}}
       terminationGracePeriodSeconds: 60
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: weed-master}}}
+          - labelSelector:
+              matchLabels:
+                app: weed-master
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -109,8 +141,10 @@ spec:
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: temporary, mountPath: /tmp}
             - {name: "data", mountPath: /data}
@@ -122,8 +156,8 @@ spec:
           args:
             - master
             - -ip=$(POD).weed-master.$(NAMESPACE).svc
-            - -ip.bind=0.0.0.0
-            - -whiteList=10.0.0.0/8,127.0.0.1
+            - "-ip.bind=::"
+            - -whiteList=10.0.0.0/8,fd00::/8,127.0.0.1,::1
             - -guard.enforce=true
             - -peers=weed-master-0.weed-master.$(NAMESPACE).svc:9333,weed-master-1.weed-master.$(NAMESPACE).svc:9333,weed-master-2.weed-master.$(NAMESPACE).svc:9333
             - -defaultReplication=001
@@ -158,6 +192,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: weed-volume
+  labels:
+    app.kubernetes.io/name: weed
+    app.kubernetes.io/instance: "weed"
+    app.kubernetes.io/component: volume
 spec:
   serviceName: weed-volume
   replicas: 3
@@ -167,25 +205,33 @@ spec:
     matchLabels: {app: weed-volume}
   template:
     metadata:
-      labels: {app: weed-volume}
+      labels:
+        app: weed-volume
+        app.kubernetes.io/component: volume
+        app.kubernetes.io/instance: weed
+        app.kubernetes.io/name: weed
     spec:
       # Service variables such as WEED_MASTER_PORT would be read as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
       volumes:
         - {name: temporary, emptyDir: {}}
       terminationGracePeriodSeconds: 60
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: weed-volume}}}
+          - labelSelector:
+              matchLabels:
+                app: weed-volume
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -198,8 +244,10 @@ spec:
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: temporary, mountPath: /tmp}
             - {name: "data", mountPath: /data}
@@ -211,8 +259,8 @@ spec:
           args:
             - volume
             - -ip=$(POD).weed-volume.$(NAMESPACE).svc
-            - -ip.bind=0.0.0.0
-            - -whiteList=10.0.0.0/8,127.0.0.1
+            - "-ip.bind=::"
+            - -whiteList=10.0.0.0/8,fd00::/8,127.0.0.1,::1
             - -readDeleted=writers
             - -mserver=weed-master-0.weed-master.$(NAMESPACE).svc:9333,weed-master-1.weed-master.$(NAMESPACE).svc:9333,weed-master-2.weed-master.$(NAMESPACE).svc:9333
           ports:

@@ -1,16 +1,37 @@
 # docs/operations/containers.md describes the tasks. A misspelled name here is an error.
 
+# The prefix of all names. The default is the release's name, or <release>-weed for a dependency.
+# Never change it later: the servers would start with new, empty claims.
+fullnameOverride: ""
+
 image:
   # Build it from deploy/Containerfile.source, and push it to a registry that the nodes can reach.
   repository: weed
   # The default is the chart's version.
   tag: ""
+  # A digest such as sha256:… takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # The names of Secrets with the registry's credentials.
   pullSecrets: []
 
 # The addresses that may write and administer. They must include the pod network.
-whiteList: [10.0.0.0/8]
+whiteList: [10.0.0.0/8, "fd00::/8"]
+
+# The addresses of reverse proxies, such as the Ingress controller's pods. The white list then applies to their clients.
+trustedProxies: []
+
+# These apply to all pods.
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+# An existing account. weed does not call the Kubernetes API.
+serviceAccountName: ""
+# Entries here replace those of the chart, which runs as user and group 1000 under the Pod Security standard "restricted".
+podSecurityContext: {}
+securityContext: {}
+# Sets no user or group id, for platforms that choose their own, such as OpenShift.
+platformAssignsUser: false
 
 # The replication of uploads that name none. 001 is two replicas on different servers. Keep the quotes.
 replication: "001"
@@ -27,6 +48,9 @@ master:
   extraArgs: []
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}
   # Runs the pods without their masters, so that `weed raft recover` can use /data. No file ids are assigned meanwhile.
   stopped: false
 
@@ -42,9 +66,24 @@ volume:
   extraArgs: []
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}
   # Makes each server's zone its rack, so that the replication 010 keeps replicas in different zones. This needs a
   # Kubernetes that copies the label topology.kubernetes.io/zone to pods (the feature PodTopologyLabelsAdmission).
   rackFromZone: false
+  dataCenter: ""
+  # The URL that assigns and lookups name for outside clients; $(POD) stands for the pod's name. The default is that of the Ingress.
+  publicUrl: ""
+
+ingress:
+  # Serves files to the outside. It takes uploads only with tokens.publicUploads.
+  enabled: false
+  host: ""
+  className: ""
+  # A Secret with the host's certificate.
+  tlsSecret: ""
+  annotations: {}
 
 # How masters, and volume servers, are kept apart: required, preferred or none.
 spread:
@@ -59,6 +98,8 @@ tokens:
   secret: ""
   # A running cluster gets the key with false first.
   enforce: true
+  # Admits uploads with a limited token from outside the white list, as browsers need.
+  publicUploads: false
 
 # Further environment variables of all pods, such as WEED_JWT_SIGNING_READ_KEY, in the form of a container's `env`.
 extraEnv: []
@@ -82,3 +123,8 @@ backup:
   storageClass: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}

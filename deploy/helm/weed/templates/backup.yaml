@@ -2,7 +2,9 @@
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ include "weed.name" . }}-backup
+  labels:
+    {{- include "weed.labels" (list . "backup") | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 spec:
   {{- include "weed.claim" .Values.backup | nindent 2 }}
@@ -10,7 +12,9 @@ spec:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ include "weed.name" . }}-backup
+  labels:
+    {{- include "weed.labels" (list . "backup") | nindent 4 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -20,12 +24,17 @@ spec:
       backoffLimit: 2
       template:
         metadata:
-          labels: {app: {{ .Release.Name }}-backup}
+          {{- include "weed.podMetadata" (list . "backup") | nindent 10 }}
         spec:
           {{- include "weed.pod" . | nindent 10 }}
             - name: backup
-              persistentVolumeClaim: {claimName: {{ .Release.Name }}-backup}
+              persistentVolumeClaim: {claimName: {{ include "weed.name" . }}-backup}
           restartPolicy: Never
+          {{- range $key, $value := pick .Values.backup "nodeSelector" "tolerations" "affinity" }}
+          {{- if $value }}
+          {{ $key }}: {{ toJson $value }}
+          {{- end }}
+          {{- end }}
           containers:
             - name: backup
               {{- include "weed.container" . | nindent 14 }}

@@ -4,7 +4,9 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-security
+  name: {{ include "weed.name" . }}-security
+  labels:
+    {{- include "weed.labels" (list . "security") | nindent 4 }}
 data:
   # The HTTP ports do not require a client certificate, because the kubelet's probes have none. The white list guards them.
   security.toml: |

@@ -3,24 +3,30 @@
 {{- if gt (int $copies) (int .Values.volume.replicas) }}
 {{- fail (printf "replication %s needs %d volume servers: raise volume.replicas, or choose another replication" .Values.replication $copies) }}
 {{- end }}
-{{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" .Release.Name) }}
-{{- fail "the release name becomes part of host names: use at most 45 letters, digits and hyphens, beginning with a letter" }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" (include "weed.name" .)) }}
+{{- fail "the release name, or fullnameOverride, becomes part of host names: use at most 45 letters, digits and hyphens, beginning with a letter" }}
+{{- end }}
+{{- if and .Values.tokens.publicUploads (not (and .Values.tokens.secret .Values.tokens.enforce)) }}
+{{- fail "tokens.publicUploads needs tokens.secret, and tokens.enforce=true" }}
 {{- end }}
 # Applications use this name, which leads only to masters that are ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ quote .Release.Name }}
+  name: {{ include "weed.name" . | quote }}
+  labels:
+    {{- include "weed.labels" (list . "master") | nindent 4 }}
 spec:
   clusterIP: None
-  selector: {app: {{ .Release.Name }}-master}
+  selector: {app: {{ include "weed.name" . }}-master}
   ports:
     - {name: http, port: 9333}
     - {name: grpc, port: 19333}
 {{- range $role, $port := dict "master" 9333 "volume" 8080 }}
-{{- $name := printf "%s-%s" $.Release.Name $role }}
+{{- $name := printf "%s-%s" (include "weed.name" $) $role }}
 {{- $own := index $.Values $role }}
 {{- $isMaster := eq $role "master" }}
+{{- $hasPublicPort := and (not $isMaster) ($.Values.ingress).enabled (not $.Values.tokens.publicUploads) }}
 {{- $disks := $own.disks | default (list (dict "name" "data" "size" $own.size "storageClass" $own.storageClass)) }}
 {{- $paths := list }}
 {{- $types := list }}
@@ -35,6 +41,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  labels:
+    {{- include "weed.labels" (list $ $role) | nindent 4 }}
 spec:
   clusterIP: None
   # Servers must find each other before they can be ready.
@@ -48,6 +56,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  labels:
+    {{- include "weed.labels" (list $ $role) | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
@@ -57,6 +67,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  labels:
+    {{- include "weed.labels" (list $ $role) | nindent 4 }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ $own.replicas }}
@@ -66,10 +78,7 @@ spec:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      {{- if $.Values.metrics.enabled }}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9327"}
-      {{- end }}
+      {{- include "weed.podMetadata" (list $ $role) | nindent 6 }}
     spec:
       {{- include "weed.pod" $ | nindent 6 }}
       terminationGracePeriodSeconds: 60
@@ -79,17 +88,17 @@ spec:
       {{- with $own.tolerations }}
       tolerations: {{ toJson . }}
       {{- end }}
-      {{- $term := printf "{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: %s}}}" $name }}
-      {{- if eq $.Values.spread.nodes "required" }}
+      {{- $affinity := deepCopy ($own.affinity | default dict) }}
+      {{- if ne $.Values.spread.nodes "none" }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (dict "app" $name)) }}
+      {{- if eq $.Values.spread.nodes "preferred" }}{{ $term = dict "weight" 100 "podAffinityTerm" $term }}{{ end }}
+      {{- $key := printf "%sDuringSchedulingIgnoredDuringExecution" $.Values.spread.nodes }}
+      {{- $apart := $affinity.podAntiAffinity | default dict }}
+      {{- $_ := set $affinity "podAntiAffinity" (set $apart $key (append (get $apart $key | default list) $term)) }}
+      {{- end }}
+      {{- with $affinity }}
       affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - {{ $term }}
-      {{- else if eq $.Values.spread.nodes "preferred" }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - {weight: 100, podAffinityTerm: {{ $term }}}
+        {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- if ne $.Values.spread.zones "none" }}
       topologySpreadConstraints:
@@ -118,8 +127,11 @@ spec:
           args:
             - {{ $role }}
             - -ip=$(POD).{{ $name }}.$(NAMESPACE).svc
-            - -ip.bind=0.0.0.0
-            - -whiteList={{ join "," $.Values.whiteList }},127.0.0.1
+            - "-ip.bind=::"
+            - -whiteList={{ join "," $.Values.whiteList }},127.0.0.1,::1
+            {{- with $.Values.trustedProxies }}
+            - {{ printf "-trustedProxies=%s" (join "," .) | quote }}
+            {{- end }}
             {{- if $isMaster }}
             - -guard.enforce=true
             - -peers={{ include "weed.masters" $ }}
@@ -127,6 +139,15 @@ spec:
             {{- else }}
             - -readDeleted=writers
             - -mserver={{ include "weed.masters" $ }}
+            {{- with $own.dataCenter }}
+            - {{ printf "-dataCenter=%s" . | quote }}
+            {{- end }}
+            {{- with $own.publicUrl | default (include "weed.ingressURL" $) }}
+            - {{ printf "-publicUrl=%s" . | quote }}
+            {{- end }}
+            {{- if $hasPublicPort }}
+            - -port.public=8081
+            {{- end }}
             {{- if gt (len $paths) 1 }}
             - -dir={{ join "," $paths }}
             {{- end }}
@@ -149,6 +170,9 @@ spec:
           ports:
             - {name: http, containerPort: {{ $port }}}
             - {name: grpc, containerPort: {{ add $port 10000 }}}
+            {{- if $hasPublicPort }}
+            - {name: public, containerPort: 8081}
+            {{- end }}
             {{- if $.Values.metrics.enabled }}
             - {name: metrics, containerPort: 9327}
             {{- end }}
