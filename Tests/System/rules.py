@@ -13,10 +13,8 @@
 The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk` and `unmounted` need root.
 """
 
-import contextlib
 import json
 import os
-import random
 import shutil
 import subprocess
 import sys
@@ -27,11 +25,11 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
-from cells import Fault, check
+from cells import check
 from checked_files import Files
 from cluster import find_original
-from local_cluster import Cluster
-from harness import LOOPBACK, Scratch, base_parser, fail, find_weed, say, seeded
+from local_cluster import Cluster, run_scenarios
+from harness import LOOPBACK, say
 from shell import Tools
 from skips import skip
 
@@ -264,25 +262,5 @@ def seaweedfs(lab, files):
     lab.wait("room in the quota", lambda: lab.request(gateway.port, "/bucket-a/second", "PUT", data).status == 200)
 
 
-def main():
-    scenarios = {scenario.__name__: scenario for scenario in (drain, full_disk, unmounted, filling, unplaced, secure, backup, seaweedfs)}
-    parser = base_parser(__doc__.splitlines()[0])
-    parser.add_argument("--only", default=",".join(scenarios), help="scenarios, with commas")
-    options = parser.parse_args()
-    weed, seed, base = find_weed(options.weed), seeded(options.seed, "rules"), Path(Scratch(options, "rules").path).resolve()
-    failed = []
-    for name in options.only.split(","):
-        began = time.monotonic()
-        with contextlib.closing(Lab(weed, base / name, timeout=120)) as lab:
-            try:
-                scenarios[name](lab, Files(lab, random.Random(f"{seed} {name}")))
-                say(f"{name}: passed in {time.monotonic() - began:.0f} s")
-            except (Fault, OSError) as fault:
-                failed.append(name)
-                say(f"{name}: FAILED: {fault}\n" + "\n".join(f"--- {node.name}\n{node.log(4)}" for node in lab.nodes))
-    if failed:
-        fail(", ".join(failed))
-
-
 if __name__ == "__main__":
-    main()
+    run_scenarios("rules", __doc__, [drain, full_disk, unmounted, filling, unplaced, secure, backup, seaweedfs], Lab, Files)

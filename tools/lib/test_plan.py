@@ -158,6 +158,8 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
+            "browsers": "Tests/System/browsers.py --only tokens,proxies,outages",
+            "trees": "TREE_FILES=300 Tests/System/trees.py",
             "stored-formats": "Tests/System/stored_formats.py",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -191,6 +193,7 @@ def system() -> list[Step]:
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
+    checks["trees"] = "TREE_FILES=20000 " + checks["trees"]
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import random
 import shutil
 import ssl
 import subprocess
@@ -12,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from cells import Fault, check
-from harness import LOOPBACK, Answer, Client, free_ports
+from harness import LOOPBACK, Answer, Client, Scratch, base_parser, fail, find_weed, free_ports, say, seeded
 from masters import Server
 from processes import peak_memory
 
@@ -210,3 +211,25 @@ class Cluster:
             with contextlib.suppress(FileNotFoundError):
                 total += path.stat().st_blocks * 512
         return total
+
+
+def run_scenarios(title: str, description: str, scenarios: Sequence[Callable[..., None]], kind: type[Cluster] = Cluster,
+                  prepare: Callable[[Cluster, random.Random], object] = lambda _, generator: generator) -> None:
+    """Runs the scenarios that `--only` names, each with a new cluster and with what `prepare` makes of a seeded generator."""
+    named = {scenario.__name__: scenario for scenario in scenarios}
+    parser = base_parser(description.splitlines()[0])
+    parser.add_argument("--only", default=",".join(named), help="scenarios, with commas")
+    options = parser.parse_args()
+    weed, seed, base = find_weed(options.weed), seeded(options.seed, title), Path(Scratch(options, title).path).resolve()
+    failed = []
+    for name in options.only.split(","):
+        began = time.monotonic()
+        with contextlib.closing(kind(weed, base / name, timeout=120)) as lab:
+            try:
+                named[name](lab, prepare(lab, random.Random(f"{seed} {name}")))
+                say(f"{name}: passed in {time.monotonic() - began:.0f} s")
+            except (Fault, OSError) as fault:
+                failed.append(name)
+                say(f"{name}: FAILED: {fault}\n" + "\n".join(f"--- {node.name}\n{node.log(4)}" for node in lab.nodes))
+    if failed:
+        fail(", ".join(failed))
