@@ -117,7 +117,6 @@ def headlines(run):
     return table(["Workload", "weed", f"SeaweedFS {version}"], [
         ["1 KB cached reads per second", *rates("1 KB read")],
         ["1 KB writes per second", ours, f"{rates('1 KB write, both sync')[1]} synced, {theirs} (its default)"],
-        ["64 MB uploads, MB/s", *defaults("64 MB write, MB/s")],
         ["Memory after the benchmark", *(f"{number(run['memory_mb'][side])} MB" for side in ("weed", "SeaweedFS"))]])
 
 
