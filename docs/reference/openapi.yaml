@@ -30,12 +30,12 @@ info:
     - A master also reads the parameters of `/delete` and of the forwarded routes under `/dir`, `/vol`, `/col` and `/collection`
       from a form body of up to 1 MiB. Unknown parameters are ignored.
     - HEAD works wherever GET does. A path with `x-any-method` treats all methods alike, as SeaweedFS does, so even a GET can
-      change data there. On other paths, a method that is not listed may get 405 or 400.
+      change data there; only `/delete` and `/col/delete` refuse HEAD and OPTIONS. On other paths, a method that is not listed may get 405 or 400.
     - A master's responses have `Cache-Control: no-store`. A volume server's have `X-Amz-Request-Id`, which is copied from the
       request or generated.
     - Any request can get 400 if it is malformed, 408 if its head takes more than 10 s, and 431 if its head exceeds 64 KiB or
       1,000 lines. A path with empty segments is redirected with 301 or 307.
-    - A volume server's `-port.public` serves only GET, HEAD and OPTIONS of files. A master with `-disableHttp` answers 404 except
+    - A volume server's `-port.public` serves only health checks, and GET, HEAD and OPTIONS of files. A master with `-disableHttp` answers 404 except
       for pages, health checks, `/cluster/*` and `/stats/tls`.
     - Later releases may add fields and enum values. Requests with `X-Change-*` headers are internal to replication and are not
       described here.
@@ -59,6 +59,15 @@ paths:
       description: The master creates volumes if none is writable. Upload the file to the returned server.
       x-permission: {master: admin}
       parameters:
+        - name: uploadOnly
+          in: query
+          description: Limits the token to the upload of one new file. It needs an enforced write key, and a `count` of 1.
+          schema: {type: boolean}
+        - {name: maxBytes, in: query, description: The largest file that the token allows. It implies `uploadOnly`., schema: {type: integer, format: int64}}
+        - name: types
+          in: query
+          description: Up to 32 content types that the token allows, such as `image/png,video/*`. It implies `uploadOnly`.
+          schema: {type: string}
         - $ref: "#/components/parameters/count"
         - $ref: "#/components/parameters/collection"
         - $ref: "#/components/parameters/replication"
@@ -81,7 +90,7 @@ paths:
         "401": {$ref: "#/components/responses/NeedsAdmin"}
         "406":
           description: >-
-            A parameter is invalid, no volume server is connected, or all are full. The message has the reason for each server.
+            A parameter is invalid, no volume server has ever joined, or all are full. The message has the reason for each server.
             If the collection has reached its quota, `cause` is `quota`.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "500":
@@ -305,6 +314,8 @@ paths:
         "401": {$ref: "#/components/responses/NeedsWrite"}
         "408": {$ref: "#/components/responses/UploadTimedOut"}
         "412": {$ref: "#/components/responses/ConditionFailed"}
+        "413": {$ref: "#/components/responses/BeyondToken"}
+        "415": {$ref: "#/components/responses/BeyondToken"}
         "500": {$ref: "#/components/responses/UploadFailed"}
         "503": {$ref: "#/components/responses/Busy"}
     put:
@@ -337,6 +348,8 @@ paths:
         "401": {$ref: "#/components/responses/NeedsWrite"}
         "408": {$ref: "#/components/responses/UploadTimedOut"}
         "412": {$ref: "#/components/responses/ConditionFailed"}
+        "413": {$ref: "#/components/responses/BeyondToken"}
+        "415": {$ref: "#/components/responses/BeyondToken"}
         "500": {$ref: "#/components/responses/UploadFailed"}
         "503": {$ref: "#/components/responses/Busy"}
     delete:
@@ -1484,7 +1497,8 @@ components:
       description: >-
         A token for one file, from the `Authorization` header of `assign` or `lookup`. By default, write tokens last 10 s and read
         tokens 60 s. An application that has the key can sign its own with HS256, HS384 or HS512, the claim `fid`, and optionally
-        `exp` and `nbf`. A token has at most 8 KiB.
+        `exp` and `nbf`. A token has at most 8 KiB. With `weed_upload` in place of `fid`, it only uploads a new file, within the
+        optional `weed_max_bytes` and the array `weed_types`.
     queryToken: {type: apiKey, in: query, name: jwt, description: The same token. It takes precedence over the header.}
     cookieToken: {type: apiKey, in: cookie, name: AT, description: The same token. It counts only without the other two.}
 
@@ -1814,11 +1828,14 @@ components:
         `ttl` is invalid or longer than the volume's. Or the form is malformed, its file contains the boundary or has a transfer
         encoding, or its name has an unsupported character set.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+    BeyondToken:
+      description: The token does not allow a file of this size (413), or of this type or encoding (415).
+      content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     UploadTimedOut:
       description: The body made no progress for 30 s.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     ConditionFailed:
-      description: A condition failed, and nothing was changed.
+      description: A condition failed, or a limited token met a file that was already written. Nothing was changed.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     UploadFailed:
       description: >-
@@ -1892,7 +1909,8 @@ components:
       headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
     NotAssigned:
       description: >-
-        There is no leader, or volumes are being created or could not be created. Try again, unless `cause` is `refused`: then the
+        There is no leader, a server is away or starting, or volumes are being created or could not be created.
+        Try again, unless `cause` is `refused`: then the
         known servers cannot satisfy the replication setting.
       headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
@@ -1953,6 +1971,7 @@ components:
         url: {type: string, description: The volume server's host:port inside the cluster.}
         publicUrl: {type: string, description: "Its `-publicUrl`, for clients: host:port or a URL. The default is `url`."}
         count: {type: integer, format: int64, description: The number of reserved file ids.}
+        uploadOnly: {type: boolean, description: Confirms that the token has the requested limits.}
 
     Submission:
       type: object
@@ -1963,6 +1982,8 @@ components:
         fileUrl: {type: string, description: "The volume server's public address, a slash and the file id."}
         size: {type: integer, format: int64, description: The size in bytes.}
         eTag: {type: string, description: The ETag without quotes.}
+        ignoredFields: {type: array, items: {type: string}, description: The names of up to 32 form fields that had no effect.}
+        ignoredFiles: {type: array, items: {type: string}, description: The names of up to 32 further files that were not stored.}
 
     Lookup:
       type: object
@@ -1998,6 +2019,8 @@ components:
         name: {type: string, description: The file name.}
         size: {type: integer, format: int64, description: The size in bytes. It is omitted for an empty file.}
         eTag: {type: string, description: The ETag without quotes.}
+        ignoredFields: {type: array, items: {type: string}, description: The names of up to 32 form fields that had no effect.}
+        ignoredFiles: {type: array, items: {type: string}, description: The names of up to 32 further files that were not stored.}
         mime: {type: string, description: The content type.}
         contentMd5: {type: string, description: The MD5 of the file in Base64.}
 
