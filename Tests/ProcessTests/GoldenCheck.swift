@@ -101,6 +101,12 @@ struct GoldenCheck {
         }
         guard withDifferences else { return Self.compare(response, reply, kind) }
         let (expectation, reason) = GoldenDifferences.of(setup.name, key: key)
+        if kind == "get_readDeleted", let chunks = GoldenDifferences.deletedChunks[entry.fid] {
+            let isWhole =
+                response.status == 200 && response.body.count == chunks.keys.map(\.upperBound).max()
+                && chunks.allSatisfy { Digest.sha256(Array(response.body[$0.key])) == $0.value }
+            return isWhole ? nil : "status \(response.status), without the deleted chunks"
+        }
         if kind == "get_wrong_cookie" {
             if GoldenDifferences.cookieIsLost(setup.name, key: key) { return nil }
             // Also where the original answers 200: it does not look at the cookie of an empty file.

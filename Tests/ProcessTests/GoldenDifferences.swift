@@ -35,6 +35,14 @@ struct GoldenDifference {
 ///
 /// Everything not named here must be as recorded.
 enum GoldenDifferences {
+    /// The SHA-256 of each chunk of a deleted file, which SeaweedFS fails to read.
+    static let deletedChunks: [String: [Range<Int>: String]] = [
+        "10,02bb27a21153": [
+            0..<400: "892c957f5eb09ff35ffa9a84fb907d5ecb9e04314e6efb1cecfbf8d2626f8a42",
+            400..<900: "6bc89feaa847e49f6ccad577565041a6a21f416a85e71c3c923f1358aea08a67",
+        ]
+    ]
+
     /// The expectation for one needle, with its reason when it is not the record.
     static func of(_ name: String, key: String) -> (GoldenExpectation, reason: String?) {
         let found = table.first { $0.directory == name && ($0.key == nil || $0.key == key) }

@@ -43,7 +43,7 @@ struct DerivedSettingsTests {
     @Test func everyCommandWithAResultPrintsJSON() {
         // Servers, commands that write files of another format, and those that only confirm a change.
         let without = [
-            "server", "master", "volume", "scaffold", "certs", "export", "index export",
+            "server", "master", "volume", "scaffold", "certs", "export", "index export", "cat",
             "raft add", "raft remove", "raft transfer", "raft readdress", "raft reset",
             "raft recover", "raft adopt", "completion bash", "completion zsh", "completion fish",
         ]
