@@ -113,6 +113,14 @@ def proxies(lab, _):
 
 
 def outages(lab, _):
+    port, directory = lab.free_port(), lab.base / "single"
+    lab.nodes.append(Node([lab.weed, "server", f"-ip={LOOPBACK}", f"-master.port={port}", f"-volume.port={lab.free_port()}",
+                           f"-dir={directory}", "-volume.minFreeSpace=1MiB"], directory, port).start())
+    got, deadline = 503, time.monotonic() + 60
+    while got == 503 and time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            got = lab.request(port, "/dir/assign").status
+    check(got == 200, f"a server that starts for the first time answers {got}")
     lab.start(1)
     lab.join(fast := lab.new_server("-disk=ssd", "-max=1"))
     port = lab.leader().port

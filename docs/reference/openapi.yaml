@@ -30,7 +30,7 @@ info:
     - A master also reads the parameters of `/delete` and of the forwarded routes under `/dir`, `/vol`, `/col` and `/collection`
       from a form body of up to 1 MiB. Unknown parameters are ignored.
     - HEAD works wherever GET does. A path with `x-any-method` treats all methods alike, as SeaweedFS does, so even a GET can
-      change data there; only `/delete` and `/col/delete` refuse HEAD and OPTIONS. On other paths, a method that is not listed may get 405 or 400.
+      change data there. On other paths, a method that is not listed may get 405 or 400.
     - A master's responses have `Cache-Control: no-store`. A volume server's have `X-Amz-Request-Id`, which is copied from the
       request or generated.
     - Any request can get 400 if it is malformed, 408 if its head takes more than 10 s, and 431 if its head exceeds 64 KiB or

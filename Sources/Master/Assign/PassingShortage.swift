@@ -10,8 +10,15 @@ struct PassingShortage {
     /// The most volumes of a layout that are examined, because assigns wait meanwhile.
     private static let examinedVolumes = 1024
 
-    let topology: Topology
-    let layout: LayoutKey
+    private let topology: Topology
+    private let layout: LayoutKey
+    /// Whether this process has a volume server that will join, even if it never has before.
+    private let expectsOwnServer: Bool
+
+    init(_ state: MasterShared, layout: LayoutKey) {
+        (topology, self.layout) = (state.topology, layout)
+        expectsOwnServer = state.hasVolumeServer && state.foreignClusterRefusal == nil
+    }
 
     /// What will pass; `nil` if nothing is known that would make room.
     var cause: String? { connectedCause ?? disconnectedCause ?? volumeCause }
@@ -21,6 +28,9 @@ struct PassingShortage {
     }
 
     private var connectedCause: String? {
+        if expectsOwnServer, topology.servers.isEmpty {
+            return "the volume server has not connected yet"
+        }
         for server in servers {
             if server.isLeaving { return "\(server.url) is stopping" }
             if server.isSilent { return "\(server.url) is not responding" }

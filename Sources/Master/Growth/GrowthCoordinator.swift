@@ -155,7 +155,7 @@ final class GrowthCoordinator: Sendable {
         if let joined { return joined }
         if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
         if state.topology.free(plan.layout.diskType) == 0 {
-            if let cause = PassingShortage(topology: state.topology, layout: plan.layout).cause {
+            if let cause = PassingShortage(state, layout: plan.layout).cause {
                 return .refuse(.unavailable(plan.layout, why: cause))
             }
             return .refuse(.noFreeSlots(plan.layout, why: state.whyFull(plan.layout.diskType)))

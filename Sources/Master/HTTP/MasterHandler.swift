@@ -39,9 +39,6 @@ struct MasterHandler: RequestHandler {
         if core.configuration.disableHTTP, !route.isAlwaysOn {
             return Reply.notFound.send(request, exchange)
         }
-        if route == .delete || route == .collectionDelete, request.isProbe {
-            return Reply.methodNotAllowed("GET, POST, DELETE").send(request, exchange)
-        }
         guard route == .assign, MasterHandler.isSmallForm(request) else {
             return respond(route, request, exchange)
         }

@@ -84,7 +84,7 @@ extension MasterCore {
 
     /// Returns whether a layout may get room without an operator, as when a server restarts.
     package func isShortagePassing(in layout: LayoutKey) -> Bool {
-        shared.withLock { PassingShortage(topology: $0.topology, layout: layout).cause != nil }
+        shared.withLock { PassingShortage($0, layout: layout).cause != nil }
     }
 
     // MARK: Operations

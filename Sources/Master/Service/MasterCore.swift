@@ -66,7 +66,8 @@ package final class MasterCore: Sendable {
         shared = SharedState(
             MasterShared(
                 topology: topology,
-                picks: SeededGenerator(seed: configuration.seed ?? system.next())))
+                picks: SeededGenerator(seed: configuration.seed ?? system.next()),
+                hasVolumeServer: configuration.hasVolumeServer))
         masters = MasterGroup(
             configuration: configuration, consensus: consensus, hostTable: hostTable,
             leaderChanges: counters.leaderChanges, logger: logger)

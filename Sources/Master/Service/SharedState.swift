@@ -22,6 +22,8 @@ struct MasterShared {
     /// The first key above all reservations that this master knows of.
     var keyCeiling: UInt64 = 1
     var picks: SeededGenerator
+    /// Whether this process also runs a volume server.
+    var hasVolumeServer = false
     var cookies = CookieSource()
     /// The servers whose reported largest key was ignored as implausibly large.
     var implausibleKeyServers: Set<String> = []

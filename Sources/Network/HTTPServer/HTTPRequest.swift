@@ -54,9 +54,6 @@ public struct HTTPRequest: Sendable {
         return HTTPRequest(head: head, layout: layout, names: names)
     }
 
-    /// Whether this is a HEAD or OPTIONS, which browsers and link checkers send unasked.
-    package var isProbe: Bool { method == .head || method == .options }
-
     /// Calls `body` with the raw, undecoded path, excluding the query.
     @inlinable
     public func withPath<R, E: Error>(_ body: (Span<UInt8>) throws(E) -> R) throws(E) -> R {

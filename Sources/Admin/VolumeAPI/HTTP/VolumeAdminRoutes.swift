@@ -71,10 +71,6 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         case .memory: statistics(request, exchange, "Memory") { self.memory(&$0) }
         case .counters: statistics(request, exchange, "Counters") { self.counts(&$0) }
         case .tls: statistics(request, exchange, "TLS") { TLSStatus().write(to: &$0) }
-        case .batchDelete where request.isProbe:
-            service.respondEmpty(exchange, to: request, 405) {
-                $0.add("Allow", "GET, POST, DELETE")
-            }
         case .batchDelete: service.writeHandler.batchDelete(request, exchange)
         case .deleted: UndeleteRoutes(service: service).listDeleted(request, exchange)
         case .undelete: UndeleteRoutes(service: service).undelete(request, exchange)
