@@ -159,7 +159,7 @@ def collections(lab):
         assert int(tab.column("collections", "Size")[COLLECTION].removesuffix(" bytes")) > len(CONTENT)
         text = tab.evaluate("document.body.innerText")
         assert "1 collection has reached the quota" in text and "cannot move to <b>tape" in text and "from <img*" in text, text
-        assert tab.headline() == "Healthy: 2 volumes have 2 copies"
+        assert tab.headline() == "Healthy: 2 volumes have 2 copies. 1 collection has reached the quota"
         tab.inspect("collections")
 
 
