@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 from contextlib import closing
+import urllib.parse
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -164,7 +165,7 @@ def collections(lab):
 
 
 def access_rules(lab):
-    """Only listed hosts look up files, on any master, and no page has a cookie or token, even for a damaged file."""
+    """Only listed hosts look up files, on any master, and only the link to a file has its cookie and token, even after damage."""
     _, _, fid = start_cluster(lab, f"-whiteList={NEAR}", security=KEYS)
     volume, cookie = fid.split(",")[0], fid[-8:]
     wrong = f"{fid[:-8]}{int(cookie, 16) ^ 1:08x}"
@@ -173,6 +174,10 @@ def access_rules(lab):
         answer = lab.http("GET", f"http://{master}/ui/{path}", far=far)
         page = answer.body.decode()
         assert answer.status == code and text in page, (master, path, answer.status, page[page.find("<main>"):][:1500])
+        if path == f"file?fid={fid}" and not far:
+            link = re.search(r'id="file" href="([^"]*)"', page)[1]
+            assert lab.http("GET", urllib.parse.urljoin(f"http://{master}/", link), far=True).body == CONTENT, link
+            page = page.replace(link, "")
         assert cookie not in page and "eyJh" not in page and not answer.token, (master, path)
 
     for master in MASTERS:

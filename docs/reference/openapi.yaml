@@ -1470,6 +1470,7 @@ paths:
       summary: Show which replicas have a file intact
       description: >-
         Each replica reads the file and verifies its checksum, within 10 s. A wrong cookie counts as a missing file.
+        The page also has the name, type and size, and a link with any read token.
         The chunks of a chunked file are not checked. `-disableHttp` turns this page off.
       x-permission: {master: admin}
       parameters:
