@@ -177,7 +177,8 @@ def access_rules(lab):
         if path == f"file?fid={fid}" and not far:
             link = re.search(r'id="file" href="([^"]*)"', page)[1]
             assert lab.http("GET", urllib.parse.urljoin(f"http://{master}/", link), far=True).body == CONTENT, link
-            page = page.replace(link, "")
+            # The links that sort the table repeat the caller's own query.
+            page = re.sub(rf"fid={volume}(,|%2C)\w+", "", page.replace(link, ""))
         assert cookie not in page and "eyJh" not in page and not answer.token, (master, path)
 
     for master in MASTERS:

@@ -40,7 +40,7 @@ import Testing
         #expect(found == ["1", "sealed 2", "sealed 3", "4", "unknown before 6", "6", "zeros"])
     }
 
-    @Test(arguments: [(200_000, 16, 4), (1_100_000, 8, 25)])
+    @Test(arguments: [(200_000, 16, 4), (1_100_000, 8, 17)])
     func oneScanReadsEachWindowOnceAndFindsEveryFingerprint(size: Int, files: Int, reads: Int)
         throws
     {
