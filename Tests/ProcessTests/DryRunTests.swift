@@ -9,7 +9,7 @@ import Testing
     /// The servers, and the commands that only read; every other command must be previewed below.
     private static let exempt: Set = [
         "server", "master", "volume", "version", "compare", "cluster status", "collection list",
-        "collection rules",
+        "collection rules", "cat", "stat",
         "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",

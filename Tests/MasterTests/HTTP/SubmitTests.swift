@@ -154,7 +154,7 @@ import ReplicaControl
         try await withCluster(reply: { $0.respond(503, body: .empty) }) { master, _, _ in
             let response = try await http(
                 master.port, "POST", "/submit", headers: [("Content-Type", "a/b")], body: "x")
-            #expect(response.status == 500)
+            #expect(response.status == 503)
             #expect(response.body == #"{"error":"the volume server returned status 503"}"#)
         }
     }
@@ -173,7 +173,7 @@ import ReplicaControl
             let server = FakeServer("127.0.0.1:1")
             try await master.core.report(server.report, from: server)
             let dead = try await http(master.port, "POST", "/submit", body: "a")
-            #expect(dead.status == 500)
+            #expect(dead.status == 503)
             #expect(dead.body.contains("volume server 127.0.0.1:1 cannot be reached"))
         }
     }

@@ -22,7 +22,9 @@ import ReplicaControl
             for path in ["/", "/38", "/nothing", "/3,12", "/3/01637037d6/a/b"] {
                 let response = try await server.send("GET", path)
                 #expect(response.status == 400, "\(path)")
-                #expect(response.body.isEmpty, "\(path)")
+                #expect(
+                    path == "/" ? response.text.contains("/status") : response.body.isEmpty,
+                    "\(path)")
             }
             let moved = try await server.send("GET", "/3//01637037d6?dl=1")
             #expect(moved.status == 307)
