@@ -177,9 +177,9 @@ def access_rules(lab):
         if path == f"file?fid={fid}" and not far:
             link = re.search(r'id="file" href="([^"]*)"', page)[1]
             assert lab.http("GET", urllib.parse.urljoin(f"http://{master}/", link), far=True).body == CONTENT, link
-            # The links that sort the table repeat the caller's own query.
-            page = re.sub(rf"fid={volume}(,|%2C)\w+", "", page.replace(link, ""))
-        assert cookie not in page and "eyJh" not in page and not answer.token, (master, path)
+            # A PUT stores the file id as the name.
+            page = page.replace(link, "").replace(f"<dt>Name</dt><dd>{fid}", "")
+        assert cookie not in page and "eyJh" not in page and not answer.token, (master, path, re.findall(f".{{0,60}}(?:{cookie}|eyJh)", page))
 
     for master in MASTERS:
         check(master, f"file?fid={fid}", True, 401, "-whiteList")
