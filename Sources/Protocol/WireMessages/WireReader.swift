@@ -285,7 +285,12 @@ public struct WireReader {
         field wanted: Int, from bytes: [UInt8], where drops: (ArraySlice<UInt8>) -> Bool
     ) throws(WireError) -> [UInt8] {
         var (reader, kept) = (WireReader(bytes), [UInt8]())
+        // This pass precedes the decoding and its limits, so it needs one of its own.
+        let limit = 1 << 18
+        var count = 0
         while let field = try reader.nextField() {
+            count += 1
+            guard count <= limit else { throw .tooManyFields(limit: limit) }
             let (start, isNested) = (reader.fieldStart, reader.kind == .bytes)
             try reader.skipField()
             let whole = bytes[start..<reader.place]
