@@ -24,7 +24,7 @@ struct VolumeRoutes: RequestHandler {
             guard request.header("accept")?.contains("text/html") == true else {
                 return service.respond(
                     exchange, to: request, 400,
-                    error: "this is a volume server: request /<file id>, /status or /ui/index.html")
+                    error: "this is a volume server: request a file id, /status or /ui/index.html")
             }
             service.respondEmpty(exchange, to: request, 302) { $0.add("Location", "ui/index.html") }
         } else if !admin.init(service: service).handle(request, exchange) {
@@ -137,12 +137,9 @@ extension VolumeService {
             }
             return respondEmpty(exchange, to: request, 307) { $0.add("Location", clean) }
         }
-        let isGuarded = configuration.access.guardsReads
-        guard !isGuarded || authorize(.read, request, exchange) else { return }
+        guard authorize(.read, request, exchange) else { return }
         counters.count(counters.reads)
-        if name == nil, !isGuarded,
-            ReadPath.serveDirectly(request, exchange, fileID: id, context: reads)
-        {
+        if name == nil, ReadPath.serveDirectly(request, exchange, fileID: id, context: reads) {
             return
         }
         let urlName = name.map { range in

@@ -288,12 +288,7 @@ struct ReadJob: Sendable {
     func send(_ response: ReadResponse, _ stream: ReadStream? = nil) {
         guard context.access.guardsReads else { return write(response, stream) }
         var response = response
-        let policy = context.access.policy
-        if policy.readTokens.isRequired { response.becomePrivate() }
-        // Any file may be a stranger's, and a URL can have it served as a page.
-        if policy.takesPublicUploads {
-            response.extras.append(("Content-Security-Policy", "script-src 'none'"))
-        }
+        response.protect(under: context.access.policy)
         write(response, stream)
     }
 

@@ -1,3 +1,4 @@
+import Access
 internal import Bytes
 import HTTPServer
 internal import Model
@@ -48,6 +49,9 @@ extension ReadPath {
         }
         exchange.respond(200, record: record, body: found.data) { headers, record in
             headers.add(lines: context.directLines)
+            if context.access.guardsReads {
+                ReadResponse.protect(&headers, under: context.access.policy)
+            }
             describe(found, record, &headers)
         }
         return true

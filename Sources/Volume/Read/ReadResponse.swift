@@ -1,3 +1,4 @@
+import Access
 internal import Bytes
 import HTTPServer
 
@@ -112,8 +113,25 @@ struct ReadResponse: Sendable {
         extras.removeAll { !ReadResponse.cacheHeaders.contains("\($0.header)".lowercased()) }
     }
 
+    /// Adds the headers that an access policy calls for.
+    mutating func protect(under policy: AccessPolicy) {
+        if policy.readTokens.isRequired { becomePrivate() }
+        if policy.takesPublicUploads { extras.append(Self.scriptBan) }
+    }
+
+    /// Like ``protect(under:)``, for a file that has no headers of its own.
+    static func protect(_ headers: inout HeaderWriter, under policy: AccessPolicy) {
+        if policy.readTokens.isRequired { headers.add(name: "Cache-Control", "private") }
+        if policy.takesPublicUploads { headers.add(scriptBan.header, scriptBan.value) }
+    }
+
+    /// With public uploads, any file may be a stranger's, and a URL can have it served as a page.
+    private static let scriptBan: (header: StaticString, value: String) = (
+        "Content-Security-Policy", "script-src 'none'"
+    )
+
     /// Keeps shared caches from storing this response, whatever the file's headers or the query say.
-    mutating func becomePrivate() {
+    private mutating func becomePrivate() {
         let name = "cache-control"
         let values =
             pairs.filter { $0.name.lowercased() == name }.map(\.value)
