@@ -127,7 +127,28 @@ final class Bench {
         paths.indexGenerations().first.map { "\(name).\($0).lmdb" }
     }
 
+    /// Waits until the indexes that compactions have replaced are closed, because numbers begin anew.
+    ///
+    /// A committer may be their last user, and then leaves the close to a background thread.
+    private func awaitReplacedIndexes() {
+        var options = LMDB.Environment.Options()
+        options.readOnly = true
+        let deadline = ContinuousClock.now + .seconds(10)
+        for number in 0..<(paths.indexGenerations().min() ?? 0) {
+            while ContinuousClock.now < deadline {
+                do throws(LMDBError) {
+                    try LMDB.Environment(path: paths.index(number), options: options).close()
+                    break
+                } catch {
+                    guard case .alreadyOpen = error else { break }
+                    usleep(1000)
+                }
+            }
+        }
+    }
+
     func removeIndexes() {
+        awaitReplacedIndexes()
         for number in paths.indexGenerations() { paths.removeIndex(number) }
     }
 
