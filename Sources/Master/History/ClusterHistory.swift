@@ -50,7 +50,7 @@ package struct ClusterHistory: Sendable {
         guard let before = exchange(&last, with: (now, disks)), before.at < now,
             now - before.at <= Self.longestPause
         else { return }
-        let minute = max(minutes.last?.minute ?? 0, Int((now - origin) / .seconds(60)))
+        let minute = max(minutes.last?.minute ?? 0, Int((now - origin).components.seconds / 60))
         minutes.removeFirst(minutes.prefix { $0.minute <= minute - Self.minuteLimit }.count)
         var period = minutes.last?.minute == minute ? minutes.removeLast() : Period(minute: minute)
         period.seconds += (now - before.at) / .seconds(1)
