@@ -73,14 +73,16 @@ package struct Collections {
     /// Adds or subtracts a volume with its live bytes.
     mutating func count(_ bytes: UInt64, in collection: String, isAdded: Bool) {
         let name = ExactName(collection)
-        var entry = entries[name] ?? Entry()
-        entry.volumes += isAdded ? 1 : -1
-        // Wrapping keeps a server's false report from causing a trap, and still cancels out.
-        entry.state.bytes = isAdded ? entry.state.bytes &+ bytes : entry.state.bytes &- bytes
-        precondition(
-            entry.volumes > 0 || entry.volumes == 0 && entry.state.bytes == 0,
-            "a volume was not counted")
-        entries[name] = entry.volumes == 0 ? nil : entry
+        func isEmptyAfterCounting(_ entry: inout Entry) -> Bool {
+            entry.volumes += isAdded ? 1 : -1
+            // Wrapping keeps a server's false report from causing a trap, and still cancels out.
+            entry.state.bytes = isAdded ? entry.state.bytes &+ bytes : entry.state.bytes &- bytes
+            precondition(
+                entry.volumes > 0 || entry.volumes == 0 && entry.state.bytes == 0,
+                "a volume was not counted")
+            return entry.volumes == 0
+        }
+        if isEmptyAfterCounting(&entries[name, default: Entry()]) { entries[name] = nil }
         lastUsed = nil
     }
 

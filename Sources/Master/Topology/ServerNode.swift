@@ -367,6 +367,9 @@ package struct ServerNode: ProtocolPeer {
     // MARK: Replicas
 
     /// Returns the scheduler's view of this server's replica of a volume.
+    ///
+    /// If this were inlined, its caller would copy the whole server.
+    @inline(never)
     func replica(of id: VolumeID) -> ObservedReplica? {
         guard let facts, let reported = volumes[id],
             let directory = directory(reported.info.diskID, facts)

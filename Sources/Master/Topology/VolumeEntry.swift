@@ -142,12 +142,12 @@ extension Topology {
 
     /// Builds the layout's entry for a writable volume.
     private func slot(_ set: ReplicaSet, _ intake: Intake) -> WritableSlot {
-        let files = set.members.map(\.info.fileCount).max() ?? 0
+        let files = set.members.reduce(0) { max($0, $1.info.fileCount) }
         return WritableSlot(
             volume: set.id, isCrowded: intake.isNearlyFull || intake.closure != nil,
             remaining: Int64(clamping: intake.sizeLimit) - Int64(clamping: intake.size),
             averageFile: files > 0 ? Int64(clamping: intake.size / files) : 0,
-            servers: ServerList(set.members.map(\.server.key)),
+            servers: ServerList(set.members.map { $0.server.key }),
             closesAt: intake.closesAt ?? .max, demand: intake.demand)
     }
 }

@@ -26,7 +26,7 @@ package struct VolumeHealth: Sendable {
     ///
     /// The result does not depend on the time or on scheduler state, so it can be cached.
     package static func hasNoIssue(_ set: ReplicaSet, in map: some ClusterMap) -> Bool {
-        guard set.isLive, set.isWhole else { return false }
+        guard set.isLive, set.isWhole, !set.replicatesWithoutEpochs else { return false }
         let anyTime = Conditions(now: .zero, wallSeconds: 0)
         return VolumeHealth(set, note: nil, job: nil, acceptedID: map.acceptedVolumeID, anyTime)
             .issues.isEmpty
@@ -74,8 +74,7 @@ package struct VolumeHealth: Sendable {
 
     /// Why a replicated volume is in compatibility mode, or `nil` if it is not.
     package var compatibilityCause: CompatibilityCause? {
-        guard set.isLive, set.row.mode == .compatibility, max(set.wanted, set.members.count) > 1
-        else { return nil }
+        guard set.isLive, set.replicatesWithoutEpochs else { return nil }
         if !set.isCatalogEnabled { return .catalogOff }
         if !set.supports(.directives) { return .legacyServer }
         if set.row.hasDiverged { return .diverged }

@@ -220,6 +220,11 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         isCatalogEnabled ? members.reduce(.current) { min($0, $1.level) } : .basic
     }
 
+    /// Whether the volume has or needs several replicas, and is in compatibility mode.
+    var replicatesWithoutEpochs: Bool {
+        row.mode == .compatibility && max(wanted, members.count) > 1
+    }
+
     /// Whether a fence stops the writes of all members, so that the protocol keeps them equal.
     var canFence: Bool { supports(.directives) && row.mode != .compatibility }
 
