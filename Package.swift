@@ -61,9 +61,11 @@ let package = Package(
             [
                 "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
-                "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Model", "Needles",
+                "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
+                "Needles",
                 "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
                 "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
+                "WireMessages",
             ]),
         library(
             "Commands/StorageCommands",
@@ -144,6 +146,7 @@ let package = Package(
             ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
+        library("Coordination/Mirror", ["Model", "ReplicaControl", "Replication"]),
         library("Coordination/Cluster", ["Allocation", "Model", "Platform", "ReplicaControl"]),
         library(
             "Coordination/Shards",
@@ -223,7 +226,8 @@ let package = Package(
         .testTarget(
             name: "ClusterSimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Model",
+                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Mirror",
+                "Model",
                 "Needles", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests("DigestsTests", ["Digests"]),

@@ -13,7 +13,7 @@ import Testing
         "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
-        "completion fish",
+        "completion fish", "mirror run", "mirror status",
     ]
 
     private let cluster: AdminCluster
@@ -89,6 +89,14 @@ import Testing
             try previewFiles(kept: kept, deleted: deleted, lost: lost)
             try previewAdministration(first, second)
             try previewObstacles(second, fid: kept)
+            // Tests/System/mirror.py has the dry runs that need two sites.
+            let peer = "-peer=\(cluster.address)"
+            try preview("mirror follow", peer, says: "the same cluster", code: 1)
+            try preview("mirror promote", "-force", says: "not part of a mirror", code: 1)
+            try preview(
+                "mirror resolve", "\(peer) -keep -dir=\(root)/kept", says: "not part of a mirror",
+                code: 1)
+            try preview("mirror detach", "", says: "nothing would be changed")
         }
         try run("volume mark -readonly 1")
         try cluster.waitUntil("the leader knows the mark", "volume list 1") {

@@ -173,6 +173,7 @@ extension HeartbeatClient {
                     wasMember: responded.isSet, redirection: leader)
             }
             responded.set()
+            if let site = SiteState(words: message.site) { state.withLock { $0.site = site } }
             if message.acceptsDeltas { responded.acceptsDeltas.store(true, ordering: .releasing) }
             if message.resendFullVolumeList {
                 responded.wantsFullList.store(true, ordering: .releasing)

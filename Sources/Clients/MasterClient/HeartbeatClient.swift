@@ -108,6 +108,8 @@ public final class HeartbeatClient: Sendable {
     struct State {
         var authorityObserver: (@Sendable (UInt64) -> Void)?
         var report: ServerReport?
+        /// The role in a mirror that the leader has last named.
+        var site = SiteState()
         var memory: ClusterMemory
         /// Whether a task is persisting `memory`; that task also picks up later changes.
         var isRemembering = false
@@ -173,6 +175,8 @@ public final class HeartbeatClient: Sendable {
 
     /// The reason why ``membership`` is `nil`.
     public var problem: String { state.withLock { $0.problem } }
+
+    var site: SiteState { state.withLock { $0.site } }
 
     /// The cluster's id, recovery number and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }

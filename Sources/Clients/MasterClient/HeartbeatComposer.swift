@@ -123,7 +123,7 @@ struct HeartbeatComposer {
             $0.maintenance = report.isInMaintenance
             $0.version = report.stateVersion
         }
-        message.topologyID = topologyID
+        (message.topologyID, message.site) = (topologyID, report.site.words)
         message.reportedProblems = report.problems
         message.peerFailures = report.peerFailures
         (message.keyMarks, message.readKeyMarks) = (report.keyHashes.write, report.keyHashes.read)

@@ -39,10 +39,12 @@ public struct RemoteMaster: MasterPeer {
         }
         replicas.update(report.replicas) { await locations(of: $0) }
         let memory = heartbeat.memory
-        return ReportReply(
+        var reply = ReportReply(
             volumeSizeLimit: membership.volumeSizeLimit, topologyID: memory.topologyID,
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
+        reply.site = heartbeat.site
+        return reply
     }
 
     /// Registers `observer` to receive the id of the leader's catalog (the authority) from each

@@ -54,6 +54,11 @@ struct ClusterReport: Decodable {
         var lastSeen: Int64?
     }
 
+    struct Site: Decodable {
+        var role: String
+        var lagSeconds: Double?
+    }
+
     var isLeader: Bool
     var troubles: [HealthIssue]
     var masters: [Master]
@@ -66,6 +71,7 @@ struct ClusterReport: Decodable {
     var encodedSurvive: Protection?
     var freeBytes: UInt64?
     var usable: [UsableSpace]?
+    var mirror: Site?
 
     /// Formats a Unix time as an age, or returns an empty string for `nil`.
     private static func ago(_ time: Int64?) -> String {
@@ -109,6 +115,11 @@ struct ClusterReport: Decodable {
         }
         if let serversUp, let serversDown {
             lines.append("Volume servers:  \(count(up: serversUp, down: serversDown))")
+        }
+        if let mirror {
+            var status = MirrorStatus()
+            status.lag = mirror.lagSeconds.map { .seconds($0) }
+            lines.append("Mirror:          \(mirror.role), lag \(status.lagText)")
         }
         if !isHealthy, let copies, !copies.isEmpty {
             lines.append("Configured:      \(CopyCount.configured(copies))")

@@ -13,7 +13,7 @@ enum CommandSet {
             ClusterCommandSet.cluster + [
                 VolumeCommand.command.summarized(
                     as: "List, verify, move, repair or delete volumes."),
-                ClusterCommandSet.collection, RaftCommand.command,
+                ClusterCommandSet.collection, RaftCommand.command, MirrorCommand.command,
             ]),
         Command.topic(
             "Backup",

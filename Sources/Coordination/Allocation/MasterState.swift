@@ -1,4 +1,5 @@
 package import Model
+internal import ReplicaControl
 
 /// The masters' replicated state machine: allocated volume ids and needle keys, and the catalog.
 ///
@@ -140,13 +141,17 @@ package struct MasterState: Sendable, Hashable {
     }
 
     private mutating func reserveKeys(_ count: UInt64) -> MasterResult {
-        let (end, overflow) = keyCeiling.addingReportingOverflow(count)
+        // The files of the other site can raise the ceiling into a band from which that site assigns.
+        let site = catalog.site.state
+        let first =
+            site.pair != 0 && site.role.servesClients
+            ? site.ownKey(from: keyCeiling, count: count) : keyCeiling
+        let (end, overflow) = first.addingReportingOverflow(count)
         guard !overflow, count <= MasterState.keyBatch else {
             return .refused(.keysExhausted(ceiling: keyCeiling, count: count))
         }
-        let keys = keyCeiling..<end
         keyCeiling = end
-        return .keys(keys)
+        return .keys(first..<end)
     }
 
     private mutating func raiseKeyCeiling(_ key: NeedleKey) -> MasterResult {

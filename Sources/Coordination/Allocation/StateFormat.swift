@@ -9,9 +9,11 @@ package enum StateFormat: UInt8, Sendable, Comparable, CaseIterable {
     case catalog = 1
     /// Release 0.3 reads this format.
     case erasureCoding = 2
+    /// Release 0.4 reads this format.
     case rules = 3
+    case sites = 4
 
-    package static let newest = StateFormat.rules
+    package static let newest = StateFormat.sites
 
     /// Orders formats by age.
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

@@ -12,6 +12,8 @@ package protocol Change: Sendable {
     var isConditional: Bool { get }
     /// Whether the client may have given up, so that a retry could overwrite a later write.
     var isAbandoned: Bool { get }
+    /// The ``FileCopy/generation`` of a change from the other site; `nil` for a client's.
+    var generation: UInt64? { get }
 
     /// Applies the change to the local replica; deleting a missing file succeeds.
     ///
@@ -29,6 +31,10 @@ package protocol Change: Sendable {
     func probe(
         _ peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void)
+}
+
+extension Change {
+    package var generation: UInt64? { nil }
 }
 
 /// The result of a change that a replica has applied.
@@ -51,8 +57,11 @@ package struct ChangeStamp: Sendable, Hashable {
     package var epoch: UInt64
     /// The order among changes of one key; the higher version wins.
     package var version: UInt64
+    /// See ``Change/generation``.
+    package var generation: UInt64?
 
-    package init(epoch: UInt64, version: UInt64) {
+    package init(epoch: UInt64, version: UInt64, generation: UInt64? = nil) {
+        self.generation = generation
         self.epoch = epoch
         self.version = version
     }

@@ -107,9 +107,16 @@ final class Coordination: Sendable {
     }
 
     private func nextStep() -> Step {
-        replica.state.withLock { state in
+        let generation = change.generation
+        return replica.state.withLock { state in
+            if let reason = host.site.refusal(generation: generation) {
+                return .fail(.local(.readOnly(ref.volume, reason: reason)))
+            }
             if state.isSwitching { return .wait(generation: state.generation) }
             if state.isUnmanaged || state.status.phase == .compatibility {
+                guard generation == nil else {
+                    return .fail(.busy("volume \(ref.volume) is in compatibility mode"))
+                }
                 state.admitUnreplicated()
                 return .compatibility
             }
@@ -145,7 +152,8 @@ final class Coordination: Sendable {
     private func replicate(in epoch: UInt64, to peers: [String], first: String?) {
         let wallClock = host.environment.wallClock
         let stamp = ChangeStamp(
-            epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) })
+            epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) },
+            generation: change.generation)
         let isRepeated = progress.withLock { progress in
             (progress.pending, progress.local, progress.replies) = (peers.count + 1, nil, [])
             progress.triedAt = wallClock

@@ -41,6 +41,10 @@ final class Replica: Sendable {
         /// `nil` means that any key may differ. The set stays small, because the first partly
         /// applied change ends the epoch, and only changes already in flight can follow.
         var partialKeys: Set<NeedleKey>? = []
+        /// Since when the content has certainly not been rolled back, if the replica is current.
+        ///
+        /// A witness hands this on to the other members, so it survives moves and rolling restarts.
+        var currentSince = Duration.zero
         var admitted = 0
         /// Whether changes have to wait, because a ``ReplicaMove`` is about to replace the volume.
         var isSwitching = false
@@ -90,6 +94,7 @@ final class Replica: Sendable {
         openedAt = now
         var state = State(signal: volume.changeSignal, status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
+        state.currentSince = now
         state.isUnmanaged = masters == .withoutCatalog
         if case .catalog(let authority) = masters { state.authority = authority }
         self.state = Mutex(state)
@@ -99,6 +104,12 @@ final class Replica: Sendable {
     /// replica, and is not sealed (blocked for writes by a move or a fence).
     static func isAlone(_ volume: Volume) -> Bool {
         volume.hold != .sealed && volume.replication.copies == 1
+    }
+
+    /// Returns how long the content has certainly not been rolled back.
+    func currentTime(at now: Duration) -> Duration {
+        volume.isIncomplete
+            ? .zero : state.withLock { $0.status.isCurrent ? now - $0.currentSince : .zero }
     }
 
     /// Updates the state and, unless `body` throws, wakes all waiters.

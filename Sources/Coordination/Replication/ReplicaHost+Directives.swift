@@ -16,6 +16,7 @@ extension ReplicaHost {
         switch directive.action {
         case .fence(let resetsChanges):
             reply.digest = try await fence(replica, directive, resetsChanges: resetsChanges)
+            reply.currentFor = replica.currentTime(at: environment.now)
         case .storeEpoch:
             let (recorder, epoch) = (recorder(replica), storedEpoch(of: directive, replica))
             try await whileFenced(replica, directive) { try recorder.storeEpoch(epoch) }
@@ -74,14 +75,19 @@ extension ReplicaHost {
             return reply
         }
         let volume = try source()
-        let reply = try await environment.run(for: volume.id, isLong: false) {
+        var reply = try await environment.run(for: volume.id, isLong: false) {
             try ReplicaSource(volume: volume).respond(read.query)
         }
         _ = try source()
+        if case .states = read.query {
+            reply.clock = environment.wallClock
+            reply.currentFor = try addressed(read.volume, read.openID).currentTime(
+                at: environment.now)
+        }
         return reply
     }
 
-    private func addressed(_ id: VolumeID, _ openID: OpenID) throws(StepError) -> Replica {
+    func addressed(_ id: VolumeID, _ openID: OpenID) throws(StepError) -> Replica {
         guard let replica = environment.volume(id).flatMap(replica) else {
             throw StepError(.notFound, "volume \(id) is not open here")
         }
@@ -164,6 +170,7 @@ extension ReplicaHost {
                 throw state.refusal(directive)
             }
             state.activate(activation)
+            state.currentSince = environment.now - activation.currentFor
         }
         replica.confirmedAt.store(environment.wallClock, ordering: .relaxed)
         for peer in activation.peers { monitor.check(peer) { [self] in isPeer(peer) } }

@@ -30,6 +30,7 @@ package final class ReplicaHost: Sendable {
         var replicas: [VolumeID: Replica] = [:]
     }
 
+    package let site = SiteGate()
     let environment: any ReplicaEnvironment
     let versions: Mutex<VersionTable>
     /// Serializes this server's client changes per key, so that they do not supersede each other.
@@ -75,6 +76,11 @@ package final class ReplicaHost: Sendable {
         if before != .unknown { environment.statusChanged() }
     }
 
+    /// Obeys a role in a mirror from now on, unless a newer one is known; calls must not overlap.
+    package func obey(_ state: SiteState) {
+        site.obey(state) { table.withLock { Array($0.replicas.values) } }
+    }
+
     /// Returns the status of a volume for a heartbeat, or `nil` if the volume was closed.
     package func status(of volume: Volume) -> ReplicaStatus? { replica(volume).map(status(_:)) }
 
@@ -99,6 +105,10 @@ package final class ReplicaHost: Sendable {
     /// A replicated volume gets this file when the leader activates it. The call blocks if it has
     /// to write the file.
     package func claim(_ volume: Volume) {
+        // A mirror needs fingerprints, and the leader's request for them could wait for a long scan.
+        if site.obeyed.role != .none, volume.info.fileCount == 0 {
+            try? volume.prepareFingerprints()
+        }
         guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
             Replica.isAlone(volume)
         else { return }
@@ -186,7 +196,7 @@ package final class ReplicaHost: Sendable {
     package func admitAlone(_ volume: Volume) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let isAdmitted = replica.state.withLock { state in
-            if state.isSwitching { return false }
+            if state.isSwitching || !site.admitsClients { return false }
             guard state.isUnmanaged ? Replica.isAlone(volume) : state.status.phase == .single else {
                 return false
             }
@@ -218,7 +228,9 @@ package final class ReplicaHost: Sendable {
     package func admitWithoutEpoch(_ volume: Volume, needsMember: Bool = true) -> Admission? {
         guard let replica = replica(volume) else { return nil }
         let admitted = replica.state.withLock { state -> (isNew: Bool, drains: UInt64)? in
-            guard !needsMember || state.standby?.isMember != false else { return nil }
+            guard site.admitsClients, !needsMember || state.standby?.isMember != false else {
+                return nil
+            }
             let isNew = !state.isUnmanaged && !state.status.hasUnreplicatedChanges
             state.admitUnreplicated()
             // A fence that is already waiting for earlier changes must not wait for this one too.
@@ -283,8 +295,11 @@ package final class ReplicaHost: Sendable {
     ) {
         let ref = KeyRef(volume: replica.volume.id, key: key)
         let isQueued = applying.enter(ref) { [self] in
+            var refusal: String?
             let isAdmitted = replica.state.withLock { state in
-                guard state.status.phase == .active, state.stampEpoch == stamp.epoch,
+                refusal = site.refusal(generation: stamp.generation)
+                guard refusal == nil, state.status.phase == .active,
+                    state.stampEpoch == stamp.epoch,
                     !state.isUnmanaged, !state.isSwitching
                 else { return false }
                 state.admitted += 1
@@ -294,6 +309,9 @@ package final class ReplicaHost: Sendable {
                 if isAdmitted { replica.leave() }
                 self.applying.leave(ref, self.environment)
                 completion(result)
+            }
+            if let refusal {
+                return finish(.failure(.local(.readOnly(ref.volume, reason: refusal))))
             }
             guard isAdmitted else { return finish(.failure(.wrongEpoch(ref.volume))) }
             if let newest = versions.withLock({ $0.accept(stamp.version, of: ref) }) {
@@ -430,6 +448,8 @@ package final class ReplicaHost: Sendable {
         let volume = replica.volume
         status.hasFingerprints = volume.digest != nil
         status.isIncomplete = volume.isIncomplete
+        // An operator who sees this may accept the loss, which then leaves no other trace.
+        if status.isIncomplete { replica.state.withLock { $0.currentSince = environment.now } }
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
         status.base = volume.base
         (status.history.firstWrite, status.history.formerSize) = volume.history

@@ -80,9 +80,10 @@ final class ReplicaMove: Sendable {
         guard let moved = host.replica(volume) else {
             throw StepError(NeedleError.closed(volume.id))
         }
-        let old = replica.state.withLock { $0.status }
+        let (old, since) = replica.state.withLock { ($0.status, $0.currentSince) }
         // The leader may not have heard of these yet.
         moved.change { state in
+            state.currentSince = since
             if old.hasUnreplicatedChanges { state.status.hasUnreplicatedChanges = true }
             state.status.configured = state.status.configured ?? old.configured
         }

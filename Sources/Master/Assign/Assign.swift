@@ -3,6 +3,7 @@ import Cluster
 import Metrics
 import Model
 import Platform
+import ReplicaControl
 import Synchronization
 
 /// A client's request for new file ids.
@@ -49,6 +50,7 @@ enum AssignAttempt {
     /// The collection has a quota, and a new leader does not know all its volumes yet.
     case notCounted
     case overQuota(bytes: UInt64, quota: UInt64)
+    case notPrimary
     case notLeading
 }
 
@@ -66,6 +68,8 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case warmingUp(seconds: Int)
     /// The collection's live bytes have reached its quota.
     case overQuota(collection: String, bytes: UInt64, quota: UInt64)
+    /// The cluster is the standby of a mirror, or is fenced.
+    case notPrimary(String)
     /// Too many requests wait for volumes.
     case overloaded(limit: Int)
     case notLeader(cause: String)
@@ -90,6 +94,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
                 + "\(Quantity.size(quota)): delete files, or raise the quota"
         case .overloaded(let limit):
             "\(limit) requests are already waiting for new volumes: try again"
+        case .notPrimary(let reason): reason
         case .notLeader(let cause): "this master is not the leader: \(cause)"
         case .log(let error): "\(error)"
         }
@@ -99,7 +104,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     fileprivate var isLackOfVolumes: Bool {
         switch self {
         case .noFreeSlots, .unavailable, .growing, .impossible: true
-        case .warmingUp, .overQuota, .overloaded, .notLeader, .log: false
+        case .warmingUp, .overQuota, .notPrimary, .overloaded, .notLeader, .log: false
         }
     }
 
@@ -122,6 +127,7 @@ extension MasterShared {
         _ request: AssignRequest, key reserved: NeedleKey? = nil,
         time: UInt64 = CoarseClock.nanoseconds
     ) -> AssignAttempt {
+        guard topology.servesClients else { return .notPrimary }
         let found: Int?
         if topology.catalog.rules.isEmpty {
             found = topology.layouts.find(request.layout.key)
@@ -283,6 +289,10 @@ extension MasterCore {
             case .assigned(let assigned):
                 follow(assigned, request.layout)
                 return assigned
+            case .notPrimary:
+                if let reason = shared.withLock({ $0.topology.catalog.site.state.refusal() }) {
+                    throw .notPrimary(reason)
+                }
             case .notLeading: throw .notLeader(cause: whyNotLeader)
             case .overQuota(let bytes, let quota):
                 throw .overQuota(

@@ -26,6 +26,8 @@ public struct StoredState: Sendable {
             + "\(catalog.directories.count) directories"
             + (state.format == .erasureCoding ? "; erasure coding was used" : "")
             + (state.format == .rules ? "; rules were used (\(catalog.rules.count) now)" : "")
+            + (state.format == .sites
+                ? "; a mirror was used" : "")
     }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.

@@ -178,7 +178,7 @@ extension MasterShared {
             switch change {
             case .put(let row): row.id
             case .drop(let id, _): id
-            case .putDirectory, .dropDirectory, .replaceRule: nil
+            case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
             }
         }
         for id in ids where topology.legacyMembership.know(id) {

@@ -17,6 +17,8 @@ package struct GrowthPlan: Sendable {
     package var excluded: Set<String>
     /// Whether to leave out the servers whose disks are nearly full.
     var sparesFullDisks: Bool
+    /// The id of the only volume, if a mirror asks for one of the other site's.
+    var id: VolumeID?
 
     package init(
         layout: LayoutKey, constraint: PlacementConstraint = PlacementConstraint(), volumes: Int,
@@ -131,7 +133,7 @@ extension MasterShared {
     /// by their age is instead chosen if it has fewer than are in demand.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
-        for index in topology.layouts.indices {
+        for index in topology.layouts.indices where topology.servesClients {
             topology.layouts[index].isGrowthPaused = false
             let layout = topology.layouts[index]
             guard !topology.isAging(layout.key) else {

@@ -38,6 +38,9 @@ package struct VolumeCreator: Sendable {
     /// lists the timeout of each attempt, and so also limits the number of attempts.
     package func grow(_ plan: GrowthPlan, progress: @Sendable () -> Void) async -> GrowthReport {
         var report = GrowthReport()
+        report.failure =
+            plan.id == nil ? shared.withLock { $0.topology.catalog.site.state.refusal() } : nil
+        guard report.failure == nil else { return report }
         for (round, limit) in configuration.allocationTimeouts.enumerated() {
             let missing = plan.volumes - report.volumes
             let (planned, refusal) = shared.withLock {
@@ -75,7 +78,11 @@ package struct VolumeCreator: Sendable {
     ) async -> String? {
         let ids: Range<VolumeID>
         do {
-            ids = try await allocateIDs(planned.count)
+            if let id = plan.id, id < .max {
+                ids = id..<id + 1
+            } else {
+                ids = try await allocateIDs(planned.count)
+            }
         } catch {
             for volume in planned { release(volume, plan.layout) }
             return "\(error)"

@@ -293,6 +293,8 @@ extension Reply {
         case .impossible:
             // The status invites a retry, because the missing servers may be starting.
             reply = Refusal(503, refusal.description, cause: .refused).reply(pretty: pretty)
+        case .notPrimary:
+            reply = Refusal(406, refusal.description, cause: .standby).reply(pretty: pretty)
         case .overQuota:
             reply = Refusal(406, refusal.description, cause: .quota).reply(pretty: pretty)
         case .warmingUp(let seconds): reply.retryAfter = seconds

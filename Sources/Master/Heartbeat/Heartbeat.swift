@@ -113,6 +113,8 @@ struct Heartbeat: Sendable {
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.
     var isOrphaned = false
+    /// The newest role in a mirror that the server knows.
+    var site = SiteState()
     /// The server's checksum of all its replicas and ``absences``.
     ///
     /// The leader uses it to verify its own state after applying a delta.

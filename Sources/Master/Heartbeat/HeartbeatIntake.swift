@@ -48,6 +48,7 @@ extension MasterCore {
         }
         try await raiseVolumeID(heartbeat)
         try await raiseKeys(heartbeat)
+        await LeaderSite(core: self).adopt(heartbeat.site)
         for (number, part) in parts(of: heartbeat).enumerated() {
             if number > 0 {
                 await Task.yield()
@@ -140,9 +141,11 @@ extension MasterCore {
             return
         }
         // If the masters of a previous cluster assigned this key, they may also have assigned
-        // larger ones that are not yet written or reported, so a margin is skipped.
+        // larger ones that are not yet written or reported, so a margin is skipped. A standby sees
+        // such keys all the time, and skips far more when it is promoted.
         let isForeign = shared.withLock {
-            reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true
+            $0.topology.servesClients
+                && (reported >= $0.keyCeiling || $0.leader?.keys.holds(reported) == true)
         }
         if isForeign, reported > 0 {
             reported = min(reported + MasterCore.unknownKeys, MasterState.reportedKeyLimit - 1)
@@ -160,7 +163,8 @@ extension MasterCore {
         }
         let needsKeys = shared.withLock { shared in
             shared.leader?.keys.skip(through: key)
-            return shared.leader?.keys.startRefill() ?? false
+            // The sites of a mirror would keep raising each other's keys if both reserved new ones.
+            return shared.topology.servesClients && shared.leader?.keys.startRefill() ?? false
         }
         if needsKeys { refillKeys() }
     }

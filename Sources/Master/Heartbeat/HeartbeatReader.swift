@@ -129,6 +129,7 @@ struct HeartbeatReader {
         heartbeat.paths = message.directoryPaths
         heartbeat.topologyID = message.topologyID
         heartbeat.isOrphaned = message.isOrphaned
+        heartbeat.site = SiteState(words: message.site) ?? SiteState()
         return heartbeat
     }
 

@@ -28,6 +28,7 @@ struct LeaderState {
     var task: Task<Void, Never>?
     var keys = KeyWindows()
     var adminLocks = AdminLocks()
+    let site = SiteMemory(term: .random(in: 1 ... .max))
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var unplacedUploads = UnplacedUploads()

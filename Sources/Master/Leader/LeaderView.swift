@@ -2,6 +2,7 @@ import Allocation
 package import Cluster
 package import Model
 package import Pages
+import Platform
 package import ReplicaControl
 
 /// A snapshot of the leader's state, which can be evaluated without holding the lock.
@@ -24,6 +25,8 @@ package struct LeaderView {
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
     package let history: ClusterHistory
+    /// The state of the mirror; `nil` without one.
+    package let mirror: MirrorStatus?
 
     /// Returns `nil` unless this master is the leader.
     init?(_ shared: MasterShared, keyHashes: KeyHashes) {
@@ -34,6 +37,9 @@ package struct LeaderView {
         unplacedUploads = leader.unplacedUploads
         history = shared.history
         conditions = shared.conditions
+        let site = leader.site.status(
+            topology.catalog.site, .init(conditions, wallNanoseconds: WallClock.nanoseconds))
+        mirror = site.state.role == .none ? nil : site
         pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal
         identityConflicts = shared.identityConflicts.reasons(now: .now)

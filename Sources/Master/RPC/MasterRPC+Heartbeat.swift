@@ -76,8 +76,8 @@ extension MasterRPC {
         }
     }
 
-    /// Sends another response whenever the list of masters, the catalog's authority (its id) or the
-    /// server's drained directories change.
+    /// Sends another response whenever the list of masters, the catalog's authority (its id), the
+    /// role in a mirror or the server's drained directories change.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -87,7 +87,7 @@ extension MasterRPC {
             core.noteSent(authority: sent.catalogAuthority, to: greeted.server, on: connection)
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
-                    || core.catalogAuthority != sent.catalogAuthority
+                    || core.catalogAuthority != sent.catalogAuthority || core.siteWords != sent.site
                     || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
                         != Set(sent.closedDirectories)
             }
@@ -287,6 +287,8 @@ extension MasterCore {
             ?? consensus.state.catalog.authority
     }
 
+    fileprivate var siteWords: [UInt64] { shared.withLock { $0.topology.catalog.site.state }.words }
+
     /// Records that a server was sent the catalog's authority.
     ///
     /// The server must receive the authority before the leader sends it any directive.
@@ -318,7 +320,7 @@ extension MasterCore {
             $0.topologyEpoch = masters.topologyEpoch
             $0.masters = masters.memberNames
             $0.catalogAuthority = catalogAuthority
-            $0.acceptsDeltas = true
+            ($0.acceptsDeltas, $0.site) = (true, siteWords)
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

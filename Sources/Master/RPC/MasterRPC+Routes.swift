@@ -26,6 +26,7 @@ extension MasterRPC {
                 MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))
         }
         routes.requiring(.admin, registerAdministration)
+        routes.requiring(.admin, SiteRPC(master: self).register)
     }
 
     private var adminChanges: AdminChanges {
@@ -41,6 +42,7 @@ extension MasterRPC {
         changes.add(MasterPb_Seaweed.raftAddServer)
         changes.add(MasterPb_Seaweed.raftRemoveServer)
         changes.add(MasterPb_Seaweed.raftLeadershipTransfer)
+        changes.add(MasterPb_Sites.changeSite)
         return changes
     }
 

@@ -389,7 +389,8 @@ extension RPCError {
                 message: "no volume server capacity registered yet for \(layout)")
         case .log(.overloaded): self.init(code: .resourceExhausted, message: "\(refusal)")
         // SeaweedFS's clients would retry a full quota for 30 s if it were `resourceExhausted`.
-        case .noFreeSlots, .overQuota, .log: self.init(code: .unknown, message: "\(refusal)")
+        case .noFreeSlots, .overQuota, .notPrimary, .log:
+            self.init(code: .unknown, message: "\(refusal)")
         case .growing, .unavailable, .impossible, .overloaded:
             self.init(code: .resourceExhausted, message: "\(refusal)")
         case .warmingUp: self.init(code: .unavailable, message: "\(refusal)")

@@ -10,6 +10,8 @@ struct RemoteCalls: Sendable {
     let volumeServer: @Sendable (PeerAddress) -> any VolumeServerPeer
     /// Pings a server of the given type, and returns its clock in Unix nanoseconds.
     let ping: @Sendable (PeerAddress, String) async throws -> Int64
+    /// The connections for other forwarded calls.
+    var channels: PeerChannels?
     /// Forwards an assign to the leader.
     var assign:
         @Sendable (PeerAddress, MasterPb_AssignRequest) async throws -> MasterPb_AssignResponse = {
@@ -31,6 +33,7 @@ extension RemoteCalls {
 
     /// Implements the calls with gRPC.
     init(_ channels: PeerChannels) {
+        self.channels = channels
         assign = {
             try await RemoteCalls.pass(MasterPb_Seaweed.assign, $1, to: $0, channels)
         }
@@ -58,7 +61,7 @@ extension RemoteCalls {
     ///
     /// That master's gRPC errors are rethrown unchanged, except that `unavailable` becomes a
     /// `PeerError`.
-    private static func pass<Request, Response>(
+    static func pass<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request, to address: PeerAddress,
         _ channels: PeerChannels
     ) async throws -> Response {

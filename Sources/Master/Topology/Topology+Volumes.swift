@@ -8,6 +8,9 @@ extension Topology {
     /// Each ``Layout`` (a group of volumes with equal settings) that has volumes, in display order.
     package var shownLayouts: [Layout] { layouts.shown }
 
+    /// Whether the cluster assigns ids, which only the primary of a mirror does.
+    package var servesClients: Bool { catalog.site.state.role.servesClients }
+
     /// Returns the reported state of a volume's replicas, ordered by server address.
     package func infos(_ entry: VolumeEntry) -> [VolumeInfo] {
         replicaServers[entry.id]?.compactMap { key in

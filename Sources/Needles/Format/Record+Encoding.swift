@@ -93,7 +93,7 @@ extension Record {
             into: &buffer)
     }
 
-    private static func put(
+    static func put(
         fieldsOf content: NeedleContent, volumeTTL: TimeToLive, now: UInt64, clock: UInt64,
         into buffer: inout ByteBuffer
     ) {

@@ -26,6 +26,19 @@ package struct DetachedRecord: Sendable {
         self.row = row
     }
 
+    /// Describes the record with which a source begins, or returns `nil` without a file's header.
+    package init?(of volume: VolumeID, version: UInt8, source: @escaping Source) {
+        guard
+            let header = source(0, RecordHeader.length).flatMap({
+                RecordHeader(ByteBuffer(bytes: $0), at: 0)
+            }),
+            header.isPlausible
+        else { return nil }
+        self.init(
+            IndexRow(key: header.id, offset: 0, size: Int32(header.size)), of: volume,
+            version: version, source: source)
+    }
+
     /// Returns the length of a row's record in bytes.
     package static func length(of row: IndexRow, version: UInt8) -> Int {
         Int(Record.length(size: UInt32(max(0, row.size)), version: version))

@@ -48,6 +48,7 @@ extension CommitBatch {
     enum PendingOperation {
         case write(Operation.Write, WriteReceipt)
         case delete(Operation.Delete, UInt32)
+        case copy(@Sendable (Result<Void, NeedleError>) -> Void)
 
         func complete(_ failure: NeedleError?) {
             switch self {
@@ -55,6 +56,7 @@ extension CommitBatch {
                 write.completion(failure.map { .failure($0) } ?? .success(receipt))
             case .delete(let delete, let size):
                 delete.completion(failure.map { .failure($0) } ?? .success(size))
+            case .copy(let completion): completion(failure.map { .failure($0) } ?? .success(()))
             }
         }
     }

@@ -101,6 +101,7 @@ struct CommitBatch: ~Copyable {
             switch operation {
             case .write(let write): try stage(write)
             case .delete(let delete): try stage(delete)
+            case .copy(let copy): try stage(copy)
             case .exclusive: preconditionFailure("exclusive work is not part of a batch")
             }
         } catch {
@@ -135,6 +136,19 @@ struct CommitBatch: ~Copyable {
         let receipt = WriteReceipt(
             recordSize: size, checksum: write.checksum, isUnchanged: false)
         pending.append(.write(write, receipt))
+    }
+
+    private mutating func stage(_ copy: Operation.Copy) throws(NeedleError) {
+        if let readOnly, copy.body != nil { throw .readOnly(volume.id, reason: readOnly.reason) }
+        if !copy.expected.isEmpty {
+            let old = try existing(copy.change.key, forWriting: true)?.entry
+            guard let found = old?.isDeleted == false ? old?.summary?.fingerprint : 0,
+                copy.expected.contains(found)
+            else { throw .conditionFailed(volume.id, copy.change.key) }
+        }
+        try stage(reconciled: [copy.change])
+        mustSync = true
+        pending.append(.copy(copy.completion))
     }
 
     /// Adds a write's record to the batch, and stages its index entry in place of `old`.
@@ -427,6 +441,9 @@ struct CommitBatch: ~Copyable {
             }
         }
         if failure == nil, isChanged { publish() }
+        if needsCheckpoint, failure == nil, !pending.isEmpty {
+            do throws(NeedleError) { try volume.checkpoint() } catch { failure = error }
+        }
         for operation in pending { operation.complete(failure) }
         leaveSpare()
     }

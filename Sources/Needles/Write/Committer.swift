@@ -182,11 +182,7 @@ struct Committer: ~Copyable, Sendable {
         }
         var (bytes, hasDeletes) = (UInt64(operations.count) * Volume.recordOverhead, false)
         for operation in operations {
-            guard case .write(let write) = operation else {
-                hasDeletes = true
-                continue
-            }
-            bytes += write.content.body.length
+            if let length = operation.dataLength { bytes += length } else { hasDeletes = true }
         }
         if hasDeletes { volume.environment.space.makeRoom(for: 0) }
         do throws(NeedleError) {

@@ -64,6 +64,7 @@ struct OperationQueue {
 enum Operation: Sendable {
     case write(Write)
     indirect case delete(Delete)
+    indirect case copy(Copy)
     /// A closure that runs between batches.
     indirect case exclusive(@Sendable () -> Void)
 
@@ -111,8 +112,30 @@ enum Operation: Sendable {
         let completion: @Sendable (Result<UInt32, NeedleError>) -> Void
     }
 
+    /// See ``Volume/apply(copy:expecting:completion:)``.
+    struct Copy: Sendable {
+        let change: ReconciledChange
+        let expected: [UInt64]
+        let completion: @Sendable (Result<Void, NeedleError>) -> Void
+
+        var body: NeedleContent.Body? {
+            if case .write(_, _, let content, _) = change { content.body } else { nil }
+        }
+    }
+
     var bytesInMemory: Int {
-        if case .write(let write) = self { write.bytesInMemory } else { 64 }
+        if case .write(let write) = self { return write.bytesInMemory }
+        guard case .copy(let copy) = self, case .bytes(let buffer)? = copy.body else { return 64 }
+        return buffer.readableBytes + OperationQueue.overheadBytes
+    }
+
+    /// The length of the data to store; `nil` for a delete.
+    var dataLength: UInt64? {
+        switch self {
+        case .write(let write): write.content.body.length
+        case .copy(let copy): copy.body?.length
+        case .delete, .exclusive: nil
+        }
     }
 
     var isExclusive: Bool { if case .exclusive = self { true } else { false } }
@@ -121,6 +144,7 @@ enum Operation: Sendable {
         switch self {
         case .write(let write): write.completion(.failure(error))
         case .delete(let delete): delete.completion(.failure(error))
+        case .copy(let copy): copy.completion(.failure(error))
         case .exclusive: preconditionFailure("exclusive work is always accepted")
         }
     }

@@ -48,16 +48,18 @@ extension VolumeServerPb_ReadReplicaRequest {
             query = 5
             encodingID = encoding
             offset = start
+        case .sections(let range): (query, ranges) = (6, [KeyRange(range, ReplicaDigest())])
+        case .digests(let all): (query, ranges) = (7, all.map { KeyRange($0, ReplicaDigest()) })
+        case .states(let wanted): (query, keys) = (8, wanted)
+        case .changes(let position): (query, file, offset) = (9, position.file, position.offset)
         }
     }
 
     /// Validates and decodes the request.
     package func peerRead() throws(StepError) -> PeerRead {
-        guard ranges.allSatisfy({ $0.first <= $0.last }) else {
+        let digests = ranges.compactMap(\.decoded)
+        guard digests.count == ranges.count else {
             throw StepError(.refused, "volume \(volumeID): a range of keys ends before it begins")
-        }
-        let digests = ranges.map {
-            RangeDigest(keys: $0.first...$0.last, digest: .init(sum: $0.sum, files: $0.files))
         }
         let asked: PeerRead.Query
         switch query {
@@ -66,6 +68,10 @@ extension VolumeServerPb_ReadReplicaRequest {
         case 3: asked = .records(keys, offset: offset)
         case 4: asked = .changing(keys, in: epoch)
         case 5: asked = .table(encodingID, offset: offset)
+        case 6 where digests.count == 1: asked = .sections(digests[0].keys)
+        case 7: asked = .digests(digests.map(\.keys))
+        case 8: asked = .states(keys)
+        case 9: asked = .changes(after: DataPosition(file: file, offset: offset))
         default:
             throw StepError(
                 .refused, "volume \(volumeID): unknown query \(query) with \(ranges.count) ranges")
@@ -79,6 +85,31 @@ extension VolumeServerPb_ReadReplicaRequest.KeyRange {
     fileprivate init(_ keys: ClosedRange<NeedleKey>, _ digest: ReplicaDigest) {
         self.init()
         (first, last, sum, files) = (keys.lowerBound, keys.upperBound, digest.sum, digest.files)
+    }
+
+    fileprivate var decoded: RangeDigest? {
+        first <= last ? RangeDigest(keys: first...last, digest: .init(sum: sum, files: files)) : nil
+    }
+}
+
+extension VolumeServerPb_ReadReplicaResponse.Piece {
+    init(_ piece: PeerReadReply.Piece) {
+        self.init()
+        (key, condition, version) = (
+            piece.key, UInt32(piece.condition.rawValue), UInt32(piece.version)
+        )
+        (length, stamp) = (piece.length, piece.appendTime)
+        (content, checksums) = (piece.bytes, piece.checksums)
+    }
+
+    /// The piece, or `nil` if its condition is unknown.
+    var decoded: PeerReadReply.Piece? {
+        guard let known = PeerReadReply.Piece.Condition(message: condition) else { return nil }
+        var piece = PeerReadReply.Piece(key: key, condition: known)
+        piece.version = UInt8(clamping: version)
+        (piece.appendTime, piece.length) = (stamp, length)
+        (piece.bytes, piece.checksums) = (content, checksums)
+        return piece
     }
 }
 
@@ -101,19 +132,14 @@ extension VolumeServerPb_ReadReplicaResponse {
                 $0.isDeleted = key.isDeleted
                 $0.isDamaged = key.isDamaged
                 $0.followsGaps = key.followsGaps
+                $0.lastSecond = key.lastSecond
+                if let cookie = key.cookie { $0.cookie = cookie }
             }
         }
-        pieces = reply.pieces.map { piece in
-            .with {
-                $0.key = piece.key
-                $0.condition = UInt32(piece.condition.rawValue)
-                $0.version = UInt32(piece.version)
-                $0.length = piece.length
-                $0.content = piece.bytes
-                $0.stamp = piece.appendTime
-                $0.checksums = piece.checksums
-            }
-        }
+        pieces = reply.pieces.map(Piece.init)
+        ranges = reply.ranges.map { .init($0.keys, $0.digest) }
+        if let end = reply.end { (file, offset) = (end.file, end.offset) }
+        (clock, currentMicros) = (reply.clock, reply.currentFor.micros)
     }
 
     /// Decodes the reply, or throws the error that the peer returned.
@@ -126,24 +152,24 @@ extension VolumeServerPb_ReadReplicaResponse {
         reply.isIncomplete = isIncomplete
         reply.differences = differences
         reply.keys = keys.map {
-            .init(
+            var key = PeerReadReply.Key(
                 key: $0.key, fingerprint: $0.fingerprint, appendTime: $0.stamp,
                 isDeleted: $0.isDeleted,
                 isDamaged: $0.isDamaged, followsGaps: $0.followsGaps)
+            (key.cookie, key.lastSecond) = ($0.hasCookie ? $0.cookie : nil, $0.lastSecond)
+            return key
         }
         for piece in pieces {
-            guard
-                let condition = PeerReadReply.Piece.Condition(
-                    rawValue: UInt8(clamping: piece.condition))
-            else {
+            guard let read = piece.decoded else {
                 throw StepError(.refused, "\(address): unknown record condition \(piece.condition)")
             }
-            var read = PeerReadReply.Piece(key: piece.key, condition: condition)
-            read.version = UInt8(clamping: piece.version)
-            (read.appendTime, read.length) = (piece.stamp, piece.length)
-            (read.bytes, read.checksums) = (piece.content, piece.checksums)
             reply.pieces.append(read)
         }
+        reply.ranges = try ranges.map { range throws(StepError) in
+            try StepError.known(range.decoded, "range")
+        }
+        if hasFile { reply.end = DataPosition(file: file, offset: offset) }
+        (reply.clock, reply.currentFor) = (clock, .microseconds(currentMicros))
         return reply
     }
 }

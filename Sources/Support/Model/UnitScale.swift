@@ -1,5 +1,5 @@
 /// The units in which operators write an amount, for parsing it and writing it back exactly.
-struct UnitScale {
+package struct UnitScale: Sendable {
     /// Sizes, in which case does not matter, a fraction is allowed, and the `B` may be left out.
     static let bytes = UnitScale(
         units: [
@@ -13,7 +13,7 @@ struct UnitScale {
         ], limit: 1 << 62, isLenient: true)
 
     /// Ages; weeks and months come last, so that `7d` and `30d` are written as they were given.
-    static let seconds = UnitScale(
+    package static let seconds = UnitScale(
         units: [
             ("y", 365 * day), ("d", day), ("h", 3600), ("m", 60), ("s", 1), ("w", 7 * day),
             ("M", 30 * day),
@@ -26,7 +26,7 @@ struct UnitScale {
     private let isLenient: Bool
 
     /// Parses a number with its unit; returns `nil` unless the amount is from 1 to the limit.
-    func amount(_ text: String) -> UInt64? {
+    package func amount(_ text: String) -> UInt64? {
         let number = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
         let (name, parts) = (
             text.dropFirst(number.count),
@@ -44,7 +44,7 @@ struct UnitScale {
     }
 
     /// Writes an amount in the unit that gives the smallest whole number.
-    func text(_ amount: UInt64) -> String {
+    package func text(_ amount: UInt64) -> String {
         let usual = units.prefix { $0.size != 1 }.filter { amount.isMultiple(of: $0.size) }
         let unit = usual.max { $0.size < $1.size } ?? units.first { $0.size == 1 }
         return "\(amount / (unit?.size ?? 1))\(unit?.name ?? "")"

@@ -64,7 +64,10 @@ package final class CompatibilityReplicator: Sendable {
         var (version, needsMember) = (UInt64?.none, false)
         if case .replica(let sent) = mutation.origin { (version, needsMember) = (sent, true) }
         guard let admission = replicas.admitWithoutEpoch(volume, needsMember: needsMember) else {
-            return completion(.failure(.notMember(volume.id, members: [])))
+            let refusal = replicas.site.refusal().map {
+                ChangeError.local(.readOnly(volume.id, reason: $0))
+            }
+            return completion(.failure(refusal ?? .notMember(volume.id, members: [])))
         }
         let id = mutation.id
         let finish = { @Sendable (outcome: Mutation.Outcome) in

@@ -157,7 +157,7 @@ extension VolumeService {
             write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         report.hasFailedReload = configuration.access.hasFailedReload
         report.savedRecords = savedRecords.reported
-        report.clock = clockWatch.status
+        (report.clock, report.site) = (clockWatch.status, replicas.site.obeyed)
         return report
     }
 
@@ -230,7 +230,9 @@ extension VolumeService {
             let totals = requestMeter.totals
             report.requests = RequestCounts(
                 requests: totals.requests, errors: totals.errors, latencies: totals.latency.counts)
-            take(try await master.report(report))
+            let reply = try await master.report(report)
+            take(reply)
+            await sites.take(reply.site)
             logger.flushRepeats()
             // The leader may send work at once, which must not rely on an unchecked clock for long.
             if clockWatch.claimFirstComparison() { Task { await compareClocks() } }

@@ -1,6 +1,7 @@
 public import Access
 public import HTTPServer
 public import Needles
+package import ReplicaControl
 
 /// What a volume server does with a read of a volume it does not hold.
 package enum ReadMode: String, Sendable, CaseIterable {
@@ -76,6 +77,10 @@ public struct VolumeConfiguration: Sendable {
     public var accessLog: AccessLog?
     /// The proxies that may name the client of an HTTP request.
     public var proxies = TrustedProxies()
+    /// The role in a mirror that an earlier run has stored.
+    package var site = SiteState()
+    /// Stores a new role, and returns whether it is durable; may block.
+    package var saveSite: @Sendable (SiteState) -> Bool = { _ in false }
     /// The data directories and storage settings.
     public var store: StoreConfiguration
 

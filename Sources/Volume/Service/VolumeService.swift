@@ -44,6 +44,7 @@ public final class VolumeService: Sendable {
     /// replicas.
     package let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
+    package let sites: SiteService
     package let shards: ShardService
     package let unconverted: UnconvertedService
     /// The persistent maintenance flag.
@@ -179,7 +180,7 @@ public final class VolumeService: Sendable {
             UnconvertedHost(
                 ServerUnconvertedEnvironment(base: shardEnvironment, master: master),
                 maintenance: store.maintenance, logger: logger),
-            directories: directories, locationCache: locationCache)
+            directories: directories, locationCache: locationCache, site: replicas.site)
         shards = ShardService(
             shardEnvironment, bases: bases, unconverted: unconverted.host,
             scrubPeriod: configuration.scrubPeriodSeconds,
@@ -209,6 +210,7 @@ public final class VolumeService: Sendable {
             store: store, directories: directories, replicas: replicas,
             compatibility: compatibility, forwarder: forwarder, peers: peers,
             unconverted: unconverted, instruments: instruments)
+        sites = SiteService(writePath, configuration)
         writeHandler = WriteHandler(
             path: writePath, configuration: configuration, counters: counters, images: reads.images,
             serverHeader: serverHeader)

@@ -15,8 +15,13 @@ package final class UnconvertedService: Sendable {
     package let pool: WorkerPool
     private let directories: Directories
     private let locationCache: LocationCache
+    private let site: SiteGate
 
-    init(_ host: UnconvertedHost, directories: Directories, locationCache: LocationCache) {
+    init(
+        _ host: UnconvertedHost, directories: Directories, locationCache: LocationCache,
+        site: SiteGate
+    ) {
+        self.site = site
         self.host = host
         self.directories = directories
         self.locationCache = locationCache
@@ -108,6 +113,9 @@ package final class UnconvertedService: Sendable {
     ) async rethrows -> Mutation.Outcome? {
         let id = mutation.id
         guard case .delete = mutation.kind, let volume = host.volume(id.volume) else { return nil }
+        if let reason = site.refusal() {
+            return .failure(.local(.readOnly(id.volume, reason: reason)))
+        }
         let deletion: UnconvertedDeletion
         do {
             deletion = try await pool.run { try volume.prepareDelete(id.key) }

@@ -21,6 +21,8 @@ enum MemberMessage {
     /// A POST without this header writes nothing, and only asks whether a delete would be accepted;
     /// see ``Mutation/Kind/check``.
     static let fieldsHeader: StaticString = "x-change-fields"
+    /// The header with the generation of a change that comes from the other site of a mirror.
+    private static let generationHeader: StaticString = "x-change-generation"
     /// The response header with the deleted size, if a delete found the file.
     static let sizeHeader: StaticString = "x-change-size"
     /// The maximum length of the fields, in bytes; a valid record needs at most 66 KiB.
@@ -32,6 +34,8 @@ enum MemberMessage {
         static let chunkManifest = Flags(rawValue: 2)
         static let lastModified = Flags(rawValue: 4)
         static let forcesSync = Flags(rawValue: 8)
+        /// The checksum is followed by an append time, and by the fields as a record has them.
+        static let copy = Flags(rawValue: 16)
     }
 
     /// The length that encodes a `nil` string, as opposed to an empty one.
@@ -45,7 +49,10 @@ enum MemberMessage {
     ) -> ClientRequest {
         var (fields, body) = (ByteBuffer(), ReplicaUpload.Body.bytes(ByteBuffer()))
         if case .put(let content) = mutation.kind {
-            fields = encode(content, forcesSync: mutation.forcesSync)
+            fields =
+                mutation.copy == nil
+                ? encode(content, forcesSync: mutation.forcesSync)
+                : encode(copy: content, appendTime: mutation.appendedAt ?? 0)
             body = ReplicaUpload.Body(content.body)
         }
         var head = ByteBuffer(
@@ -63,6 +70,7 @@ enum MemberMessage {
         add("Content-Length", UInt64(fields.readableBytes) + body.length, to: &head)
         add(epochHeader, stamp.epoch, to: &head)
         add(ChangeVersions.header, stamp.version, to: &head)
+        if let generation = stamp.generation { add(generationHeader, generation, to: &head) }
         if fields.readableBytes > 0 { add(fieldsHeader, UInt64(fields.readableBytes), to: &head) }
         if let token { ClientRequest.addLine("Authorization", "Bearer \(token)", to: &head) }
         head.writeStaticString("\r\n")
@@ -127,7 +135,9 @@ enum MemberMessage {
             let epoch = request.withHeader(epochHeader, number),
             let version = request.withHeader(ChangeVersions.header, number)
         else { return nil }
-        return ChangeStamp(epoch: epoch, version: version)
+        return ChangeStamp(
+            epoch: epoch, version: version, generation: request.withHeader(generationHeader, number)
+        )
     }
 
     static func number(_ digits: Span<UInt8>?) -> UInt64? {
@@ -163,6 +173,15 @@ enum MemberMessage {
         return fields
     }
 
+    private static func encode(copy content: NeedleContent, appendTime: UInt64) -> ByteBuffer {
+        var fields = ByteBuffer(capacity: 128)
+        fields.writeInteger(Flags.copy.rawValue)
+        fields.writeInteger(content.checksum ?? content.body.checksum)
+        fields.writeInteger(appendTime)
+        content.writeRecordFields(to: &fields, appendTime: appendTime)
+        return fields
+    }
+
     private static func write(_ text: String?, to fields: inout ByteBuffer) {
         fields.writeInteger(text.map { UInt32(clamping: $0.utf8.count) } ?? absent)
         if let text { fields.writeString(text) }
@@ -172,8 +191,18 @@ enum MemberMessage {
     static func decode(_ id: FileID, fields: ByteBuffer, body: NeedleContent.Body) -> Mutation? {
         var fields = fields
         guard let bits = fields.readInteger(as: UInt8.self),
-            let checksum = fields.readInteger(as: UInt32.self), checksum == body.checksum,
-            let count = fields.readInteger(as: UInt8.self),
+            let checksum = fields.readInteger(as: UInt32.self), checksum == body.checksum
+        else { return nil }
+        if bits == Flags.copy.rawValue {
+            guard let time = fields.readInteger(as: UInt64.self),
+                var content = NeedleContent(body: body, recordFields: fields)
+            else { return nil }
+            content.checksum = checksum
+            var mutation = Mutation(.put(content), id)
+            mutation.appendedAt = time
+            return mutation
+        }
+        guard let count = fields.readInteger(as: UInt8.self),
             let unit = fields.readInteger(as: UInt8.self),
             let lastModified = fields.readInteger(as: UInt64.self),
             let name = text(&fields), let mime = text(&fields), let pairs = text(&fields),

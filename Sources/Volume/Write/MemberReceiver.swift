@@ -15,7 +15,7 @@ extension WriteHandler {
         guard let length = request.withHeader(MemberMessage.fieldsHeader, MemberMessage.number)
         else {
             var mutation = Mutation(request.method == .delete ? .delete : .check, id)
-            mutation.origin = .member(stamp)
+            mutation.receive(with: stamp)
             return path.submit(mutation, to: volume, on: exchange.loop) { outcome in
                 if case .success(let receipt) = outcome, receipt.deletedSize != nil {
                     self.counters.count(self.counters.deletes)
@@ -71,7 +71,7 @@ extension UploadContext {
         }
         guard var mutation = MemberMessage.decode(head.fileID, fields: file.fields, body: file.body)
         else { return finish(.failure(.replicas("the file was damaged on its way here"))) }
-        mutation.origin = .member(stamp)
+        mutation.receive(with: stamp)
         handler.path.submit(mutation, to: volume, on: exchange.loop, finish)
     }
 }

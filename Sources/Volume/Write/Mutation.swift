@@ -22,6 +22,8 @@ package struct Mutation: Sendable {
         case tool
         /// Another member of the volume, which replicates the change with this epoch and version.
         case member(ChangeStamp)
+        /// A mirror process; this server replicates the change, but never forwards it.
+        case mirror
     }
 
     package typealias Outcome = ChangeOutcome<ChangeReceipt>
@@ -43,8 +45,7 @@ package struct Mutation: Sendable {
     package var forcesSync = false
     /// The file's original append time, in Unix nanoseconds.
     ///
-    /// Hint replay sets it for a file with a TTL, so that the replay does not extend the file's
-    /// life.
+    /// Hint replay and mirrors set it, so that a copy does not extend the life of a file with a TTL.
     var appendedAt: UInt64?
     /// Whether an earlier attempt through another server may have taken effect.
     var isRepeated = false
@@ -55,10 +56,36 @@ package struct Mutation: Sendable {
     /// The name and content type as the client sent them, even if they are too long to store.
     var sentName: String?
     var sentMime: String?
+    /// The change as it is applied, if it comes from the other site of a mirror.
+    private(set) var copy: FileCopy?
 
     package init(_ kind: Kind, _ id: FileID) {
         self.id = id
         self.kind = kind
+    }
+
+    init(_ copy: FileCopy, in volume: VolumeID) {
+        if case .write(let key, let cookie, let content, let time) = copy.change {
+            self.init(.put(content), FileID(volume: volume, key: key, cookie: cookie))
+            appendedAt = time
+        } else {
+            self.init(.delete, FileID(volume: volume, key: copy.change.key, cookie: 0))
+        }
+        (origin, self.copy) = (.mirror, copy)
+    }
+
+    /// Marks the change as one that another member has sent with this stamp.
+    mutating func receive(with stamp: ChangeStamp) {
+        origin = .member(stamp)
+        guard let generation = stamp.generation else { return }
+        switch kind {
+        case .put(let content):
+            copy = FileCopy(
+                .write(id.key, cookie: id.cookie, content: content, appendTime: appendedAt ?? 0),
+                generation: generation)
+        case .delete: copy = FileCopy(.delete(id.key), generation: generation)
+        case .check: break
+        }
     }
 
     /// Creates a change from the request of a client, or of a replica in compatibility mode.
@@ -103,6 +130,7 @@ package struct Mutation: Sendable {
         to volume: Volume, isRepeated: Bool = false,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
+        if let copy { return copy.apply(to: volume, isRepeated: isRepeated, completion) }
         switch kind {
         case .put(let content):
             volume.write(

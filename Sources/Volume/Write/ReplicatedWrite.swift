@@ -54,7 +54,8 @@ final class ReplicatedWrite: Change {
             onLoop { self.replicateWithoutEpoch(admission) }
         } completion: { [self] outcome in
             switch outcome {
-            case .failure(.notMember(_, let members)): forward(to: members)
+            case .failure(.notMember(_, let members)) where mutation.isFromClient:
+                forward(to: members)
             case .failure(.replicas(let reason)): finish(.failure(.notReplicated(mutation, reason)))
             default: finish(outcome)
             }
@@ -80,6 +81,8 @@ final class ReplicatedWrite: Change {
 
     var isAbandoned: Bool { mutation.isAbandoned }
 
+    var generation: UInt64? { mutation.copy?.generation }
+
     /// Whether the local replica must accept the change before it is sent to other members.
     ///
     /// This applies to a change with preconditions, and to a delete on a read-only replica. If the
@@ -87,6 +90,7 @@ final class ReplicatedWrite: Change {
     /// differ, and the leader would have to start a new epoch.
     var isConditional: Bool {
         switch mutation.kind {
+        case _ where mutation.copy != nil: true
         case .put: mutation.conditions != nil
         case .delete: mutation.conditions != nil || volume.isReadOnly
         case .check: true

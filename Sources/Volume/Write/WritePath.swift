@@ -12,6 +12,7 @@ package import Sockets
 /// |---|---|
 /// | From a client, one replica | The local volume; ``DirectUpload`` writes to it without this type |
 /// | From a client, several replicas | ``ReplicatedWrite`` |
+/// | From a mirror | ``ReplicatedWrite`` |
 /// | From a client, volume not here | ``ChangeForwarder`` |
 /// | From a member of an epoch | `ReplicaHost` |
 /// | From a server or tool without an epoch | ``CompatibilityReplicator`` |
@@ -60,6 +61,7 @@ package final class WritePath: Sendable {
                 apply: { [instruments] in mutation.apply(to: volume, measuredBy: instruments, $0) },
                 finish)
         case .replica, .tool: compatibility.follow(mutation, in: volume, finish)
+        case .mirror: ReplicatedWrite(self, mutation, volume, on: loop, finish).start()
         case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
         case .client:
             // With one replica, the mutation is applied without being given a modification time, so
@@ -73,6 +75,14 @@ package final class WritePath: Sendable {
         }
     }
 
+    func submit(_ mutation: Mutation, to volume: Volume) async -> Mutation.Outcome {
+        await withCheckedContinuation { continuation in
+            submit(mutation, to: volume, on: peers.loops.next()) {
+                continuation.resume(returning: $0)
+            }
+        }
+    }
+
     /// Looks up the change's volume, submits the change, and waits for the outcome.
     ///
     /// A client's change is forwarded if the volume is not on this server.
@@ -80,12 +90,7 @@ package final class WritePath: Sendable {
         let id = mutation.id.volume
         if mutation.isFromClient { await compatibility.pause.waitUntilResumed(id) }
         switch store.lookup(id) {
-        case .open(let volume):
-            return await withCheckedContinuation { continuation in
-                submit(mutation, to: volume, on: peers.loops.next()) {
-                    continuation.resume(returning: $0)
-                }
-            }
+        case .open(let volume): return await submit(mutation, to: volume)
         case .absent where mutation.isFromClient, .outOfReach where mutation.isFromClient:
             if let outcome = await unconverted.delete(mutation, beforeManifest: { _ in nil }) {
                 return outcome

@@ -15,7 +15,24 @@ import Testing
         var lastSeed: UInt64 = 0
     }
 
-    enum Kind { case usual, uneven, withRules }
+    enum Kind {
+        case usual, uneven, withRules, mirrored
+
+        /// Returns the world at the end of the run.
+        func run(seed: UInt64, plant: Plant?) -> World {
+            let isEncoding: Bool
+            switch self {
+            case .usual: isEncoding = plant == nil && hasErasure(seed)
+            case .uneven: isEncoding = true
+            case .withRules: isEncoding = seed % 3 == 0
+            case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
+            }
+            let world = World(seed: seed, plant: plant, hasErasure: isEncoding)
+            if self == .withRules || plant?.needsRules == true { world.rules = RuleOperator(world) }
+            if self == .uneven { UnevenCluster(world).run() } else { try? world.run() }
+            return world
+        }
+    }
 
     static func number(_ name: String) -> UInt64? {
         unsafe getenv(name).flatMap { unsafe UInt64(String(cString: $0)) }
@@ -42,17 +59,7 @@ import Testing
                     return state.next - 1
                 }
                 guard let seed else { return }
-                let hasErasure =
-                    switch kind {
-                    case .usual: plant == nil && hasErasure(seed)
-                    case .uneven: true
-                    case .withRules: seed % 3 == 0
-                    }
-                let world = World(seed: seed, plant: plant, hasErasure: hasErasure)
-                if kind == .withRules || plant?.needsRules == true {
-                    world.rules = RuleOperator(world)
-                }
-                if kind == .uneven { UnevenCluster(world).run() } else { try? world.run() }
+                let world = kind.run(seed: seed, plant: plant)
                 if plant == nil, let violation = world.violation {
                     print("seed \(seed): \(violation)")
                     fflush(nil)
@@ -75,7 +82,7 @@ import Testing
     }
 
     /// Runs the seeds that the environment names, or else the first `count`.
-    private static func runChosen(count: UInt64, _ kind: Kind) -> (first: UInt64, Outcome) {
+    static func runChosen(count: UInt64, _ kind: Kind) -> (first: UInt64, Outcome) {
         let first = number("CLUSTER_SEED") ?? 1
         let deadline = number("CLUSTER_SECONDS").map { ContinuousClock.now + .seconds($0) }
         let count = number("CLUSTER_COUNT") ?? (deadline == nil ? count : 1 << 32)

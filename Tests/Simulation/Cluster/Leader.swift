@@ -101,6 +101,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     var catalog: Catalog { didSet { world.rules?.plantStaleRule(in: &catalog) } }
     var legacyMembership: LegacyMembership
     var lockHolder: String?
+    private(set) lazy var siteMemory = SiteMemory(term: world.generator.next())
     /// What a script has added to the scheduler's clock, to reach a long timeout.
     var skippedTime = Duration.zero
     /// How far a script has set the wall clock ahead, which the master does not trust.
@@ -483,7 +484,7 @@ extension CatalogChange {
         switch self {
         case .put(let row): row.id
         case .drop(let id, _): id
-        case .putDirectory, .dropDirectory, .replaceRule: nil
+        case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
         }
     }
 }

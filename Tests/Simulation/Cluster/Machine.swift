@@ -69,6 +69,8 @@ final class Machine: @unchecked Sendable {
     var endedAt: Ticks = 0
     var clockOffset: Ticks = 0
     var backup: Backup?
+    /// The role in a mirror that its `cluster.json` has.
+    var storedSite = SiteState()
     /// The last directives that arrived, which the network may deliver again.
     var directives: [(directive: Directive, permit: Permit?)] = []
     var shardOperations: [(ShardOperation, Permit)] = []

@@ -202,6 +202,9 @@ final class Oracle {
         return id
     }
 
+    /// Lists a volume without making any promise about it.
+    func list(_ id: VolumeID) { if !ids.contains(id) { ids.append(id) } }
+
     func begin(_ id: VolumeID, key: Int, isDelete: Bool, on server: Server) -> Operation {
         let operation = Operation(
             number: operations.count, volume: id, key: key, isDelete: isDelete, began: now())

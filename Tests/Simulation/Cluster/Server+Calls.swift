@@ -34,7 +34,9 @@ extension Server {
     func perform(
         _ sent: Directive, _ permit: Permit?, _ respond: @escaping Completion<DirectiveReply>
     ) -> Task<Void, Never> {
-        let (directive, host) = (world.planted(sent, at: self), host)
+        let (directive, host) = (
+            world.site?.plant?.rewrite(sent) ?? world.planted(sent, at: self), host
+        )
         if let permit { permits[directive.volume] = permit }
         return world.timeline.spawn { [self] in
             if let reply = world.plantedReply(to: directive, at: self) {

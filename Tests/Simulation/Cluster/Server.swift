@@ -111,6 +111,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func start() {
+        if world.site != nil { obey(machine.storedSite) }
         if world.hasErasure { openShards() }
         for directory in machine.directories {
             for name in (try? machine.disk.list(directory.path)) ?? [] {
@@ -325,11 +326,21 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             guard messages.allSatisfy({ leader.receive($0, over: connection) }),
                 world.isOpen(from: leader.node, to: machine.number)
             else { return }
-            let authority = leader.catalog.authority
+            let (authority, site) = (leader.catalog.authority, leader.catalog.site.state)
             after(world.pick(100...1000)) { [self] in
                 guard self.connection === connection else { return }
+                obey(site)
                 host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
             }
+        }
+    }
+
+    private func obey(_ site: SiteState) {
+        guard site.isNewer(than: host.site.obeyed) else { return }
+        host.obey(site)
+        after(diskTime) { [self] in
+            machine.storedSite = host.site.obeyed
+            host.site.noteStored(machine.storedSite)
         }
     }
 

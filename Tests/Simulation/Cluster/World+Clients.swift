@@ -148,14 +148,18 @@ extension Server {
             guard isProbe else { return self.apply(operation, to: volume, done) }
             done(volume.refusal().map { .failure($0) } ?? .success(ChangeReceipt()))
         } _: { result in
-            switch result {
-            case .failure(.local(.closed)), .failure(.local(.moving)):
-                reply(.success(.failure(.wrongEpoch(volume.id))))
-            case .failure(.local(let error)):
-                let text = "\(error)"
-                reply(.success(.failure(error.isRefusal ? .refused(text) : .indeterminate(text))))
-            default: reply(.success(result.map { _ in }))
-            }
+            reply(.success(Server.memberReply(for: result, in: volume.id)))
+        }
+    }
+
+    /// Returns what a member tells the coordinator of a change.
+    static func memberReply<R>(for result: ChangeOutcome<R>, in id: VolumeID) -> ChangeOutcome<Void>
+    {
+        switch result {
+        case .failure(.local(.closed)), .failure(.local(.moving)): .failure(.wrongEpoch(id))
+        case .failure(.local(let error)):
+            .failure(error.isRefusal ? .refused("\(error)") : .indeterminate("\(error)"))
+        default: result.map { _ in }
         }
     }
 

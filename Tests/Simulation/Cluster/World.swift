@@ -28,13 +28,15 @@ final class World: @unchecked Sendable {
     let plant: Plant?
     let hasErasure: Bool
     let root: String
-    let timeline = Timeline()
+    let timeline: Timeline
     let oracle = Oracle()
     private(set) lazy var losses = LossChecker(self)
     private(set) lazy var merges = MergeLog(self)
     private(set) lazy var shards = ShardChecker(self)
     /// Changes rules and checks what follows from them; `nil` in a run without disk types.
     var rules: RuleOperator?
+    /// The site that this world is in a ``MirrorWorld``, whose ledger replaces the oracle.
+    weak var site: SimulatedSite?
     var generator: SeededGenerator
     var network = Network()
     var coverage = Coverage()
@@ -71,7 +73,10 @@ final class World: @unchecked Sendable {
     /// Volumes to check after this event.
     var touched: [VolumeID] = []
 
-    init(seed: UInt64, plant: Plant? = nil, hasErasure: Bool = false) {
+    init(
+        seed: UInt64, plant: Plant? = nil, hasErasure: Bool = false, timeline: Timeline = Timeline()
+    ) {
+        self.timeline = timeline
         self.hasErasure = hasErasure
         self.seed = seed
         self.plant = plant
@@ -221,15 +226,20 @@ final class World: @unchecked Sendable {
         for machine in machines { machine.start() }
     }
 
-    /// Lets every task end, or it would keep its memory.
-    private func tearDown() {
-        if violation != nil, World.isTelling { for id in oracle.ids { print(describe(id)) } }
+    /// Ends all masters and servers.
+    func stop() {
         (isOver, isFaulty) = (true, false)
-        coverage.count("seeds")
-        coverage.count("events", timeline.events)
         election?.action = nil
         for leader in leaders { leader.end() }
         for machine in machines { machine.crash() }
+    }
+
+    /// Lets every task end, or it would keep its memory.
+    private func tearDown() {
+        if violation != nil, World.isTelling { for id in oracle.ids { print(describe(id)) } }
+        coverage.count("seeds")
+        coverage.count("events", timeline.events)
+        stop()
         while timeline.step() {}
         (leader, leaders, network) = (nil, [], Network())
         World.removeTree(root)

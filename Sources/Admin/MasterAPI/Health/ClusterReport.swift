@@ -71,6 +71,7 @@ extension ClusterView.LeaderHealth {
         json.field("volumesEncoded", view.topology.encodedVolumes.count)
         json.field("volumesLackingShards", count(.shardsLost) + count(.shardsMissing))
         json.field("catalog", view.topology.catalog.isEnabled)
+        if let mirror = view.mirror { json.object("mirror", mirror.write) }
     }
 }
 

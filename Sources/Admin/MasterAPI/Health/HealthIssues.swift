@@ -75,7 +75,8 @@ struct HealthIssues {
         guard let leader = view.leader else { return [] }
         let advice = Advice(
             leader, master: core.advertised, view.masters.raftStatus.catalogBlockers)
-        let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses
+        let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
+        let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses + mirror
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
             return silentMasters(view.masters) + [leader.view.warmUp] + told

@@ -65,6 +65,7 @@ package struct MasterMetrics: Sendable {
         ClusterClocks(leader.view.topology, followers: core.followers.reports).write(to: &text)
         Self.write(leader.view.scheduler, to: &text)
         RuleSurvey(leader.view).write(to: &text)
+        MirrorHealth(leader.view)?.write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {

@@ -61,6 +61,7 @@ enum StatusPage {
             let summary = ClusterSummary(
                 leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, on: &page)
+            for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
             page.summary += lookup(core)
             if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
                 page.verdict = "All volumes are in SeaweedFS's shards"

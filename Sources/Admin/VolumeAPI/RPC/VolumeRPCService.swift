@@ -106,6 +106,7 @@ struct VolumeRPCService: RPCService {
         routes.unary(VolumeServerPb_ReplicaReads.readReplica, readReplica)
         routes.serverStreaming(Pb.direct, direct)
         ShardRPCService(shards: service.shards).register(in: &routes)
+        SiteRPCService(server: self).register(in: &routes)
         UnconvertedRPCService(server: self).register(in: &routes)
     }
 

@@ -33,7 +33,7 @@ package final class DirectoryTarget: ExportTarget {
         guard !root.holdsVolumes else {
             throw ClientFailure(
                 "\(path) is a data directory, where a server could take an exported file for a "
-                    + "volume: choose another -o")
+                    + "volume: choose another directory")
         }
     }
 

@@ -1,15 +1,15 @@
 internal import ClusterClient
 internal import CommandSupport
-internal import Dispatch
 internal import FoundationEssentials
 internal import Glibc
 internal import Log
 internal import Model
 internal import PeerCalls
 internal import Platform
+internal import ReplicaControl
 internal import MasterClient
 
-/// Persists the cluster's id and known masters in each data directory of a volume server.
+/// Persists the cluster's id, its masters and its role in a mirror in each data directory of a volume server.
 struct ClusterFile: Sendable {
     static let name = "cluster.json"
     /// The maximum file size in bytes.
@@ -25,6 +25,7 @@ struct ClusterFile: Sendable {
         ///
         /// Earlier releases did not store it.
         var epoch: UInt64?
+        var site: SiteState?
     }
 
     /// Whether no directory was added since the file was last written.
@@ -65,6 +66,18 @@ struct ClusterFile: Sendable {
         if let damage = damages.first, memory.topologyID.isEmpty { throw damage }
         for damage in damages { logger.error("\(damage)") }
         return memory
+    }
+
+    /// The newest role in a mirror that any directory has; ``load()`` reports unusable files.
+    var site: SiteState {
+        directories.reduce(SiteState()) { newest, directory in
+            guard
+                let bytes = try? PosixDisk().readFile(
+                    "\(directory)/\(ClusterFile.name)", limit: ClusterFile.limit),
+                let found = try? JSONDecoder().decode(Content.self, from: Data(bytes)).site
+            else { return newest }
+            return found.isNewer(than: newest) ? found : newest
+        }
     }
 
     /// Reads one file, or returns `nil` if it does not exist.
@@ -109,43 +122,24 @@ struct ClusterFile: Sendable {
             """
     }
 
-    /// Returns a function that writes the file to all directories, using one thread for each.
-    ///
-    /// The function waits at most two seconds, because heartbeats must continue while a disk
-    /// stalls.
-    func makeWriter() -> @Sendable (ClusterMemory) -> Void {
-        let writers = directories.map {
-            (
-                ClusterFile(directories: [$0], logger: logger),
-                WorkerPool(name: "cluster-file", count: 1)
-            )
-        }
-        return { memory in
-            let saving = DispatchGroup()
-            for (file, thread) in writers {
-                saving.enter()
-                thread.submit {
-                    file.save(memory)
-                    saving.leave()
-                }
-            }
-            _ = saving.wait(timeout: .now() + 2)
-        }
-    }
-
-    /// Writes the file to every directory, logging and skipping those that fail.
-    func save(_ memory: ClusterMemory) {
+    /// Writes the file to every directory, logging those that fail; returns whether any has it.
+    @discardableResult
+    func save(_ memory: ClusterMemory, site: SiteState = SiteState()) -> Bool {
         let content = Content(
-            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.epoch)
-        guard let data = try? JSONEncoder().encode(content) else { return }
+            topologyID: memory.topologyID, masters: memory.masters, epoch: memory.epoch,
+            site: site.pair == 0 ? nil : site)
+        guard let data = try? JSONEncoder().encode(content) else { return false }
+        var isSaved = false
         for directory in directories {
             do throws(DiskError) {
                 try PosixDisk().replaceFile(
                     "\(directory)/\(ClusterFile.name)", in: directory, with: Array(data))
+                isSaved = true
             } catch {
                 logger.warning(
                     "cannot save the cluster's master addresses in \(directory): \(error)")
             }
         }
+        return isSaved
     }
 }

@@ -29,12 +29,16 @@ actor SecurityReloader {
         while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
             let outcome = monitor.poll()
             publish()
-            switch outcome {
-            case .success: Terminal.error("weed: security settings changed and were reloaded")
-            case .failure(let error):
-                Terminal.error("weed: security settings not reloaded: \(error)", .error)
-            case nil: break
-            }
+            SecurityReloader.log(outcome)
+        }
+    }
+
+    static func log(_ outcome: Result<Void, SecurityError>?) {
+        switch outcome {
+        case .success: Terminal.error("weed: security settings changed and were reloaded")
+        case .failure(let error):
+            Terminal.error("weed: security settings not reloaded: \(error)", .error)
+        case nil: break
         }
     }
 

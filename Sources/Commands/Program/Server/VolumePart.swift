@@ -45,10 +45,12 @@ struct VolumePart: Sendable {
     ) async throws(CommandFailure) -> VolumePart {
         let began = ContinuousClock.now
         let channels = PeerChannels(loops: context.loops)
-        let link = try makeLink(settings, channels, context)
+        let (link, writer) = try makeLink(settings, channels, context)
         do {
             var configuration = VolumeConfiguration(settings, process)
             configuration.accessLog = context.accessLog
+            configuration.site = writer.site
+            configuration.saveSite = { writer.save($0) }
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
             if configuration.publicPort != nil, configuration.deletedFileReaders == .anyone {
                 context.logger.warning(
@@ -104,18 +106,21 @@ struct VolumePart: Sendable {
 
     private static func makeLink(
         _ settings: VolumeSettings, _ channels: PeerChannels, _ context: ServerProcess.Context
-    ) throws(CommandFailure) -> MasterLink {
+    ) throws(CommandFailure) -> (MasterLink, ClusterFileWriter) {
         let file = ClusterFile(
             directories: settings.directories.map(\.path), logger: context.logger)
+        let memory = try file.load()
+        let writer = ClusterFileWriter(file, memory)
         var heartbeat = HeartbeatConfiguration(
-            masters: settings.masters.masters, memory: try file.load(),
-            remember: file.makeWriter())
+            masters: settings.masters.masters, memory: memory, remember: { writer.save($0) })
         heartbeat.isMemorySaved = file.isInEveryDirectory
         heartbeat.id = settings.id ?? ""
         if settings.masters.isGiven {
             heartbeat.refuse = { context.fail(.state(file.refusal(of: $0))) }
         }
-        return MasterLink(RemoteMaster(heartbeat, channels: channels, logger: context.logger))
+        return (
+            MasterLink(RemoteMaster(heartbeat, channels: channels, logger: context.logger)), writer
+        )
     }
 
     /// Starts the gRPC server, and shuts the volume service down if that fails.

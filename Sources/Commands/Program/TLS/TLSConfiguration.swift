@@ -27,7 +27,7 @@ struct TLSConfiguration {
     /// The paths of the certificate, key and CA files that this process uses.
     var files: [String] {
         let names =
-            roles.flatMap { role in
+            (roles.isEmpty ? ["client"] : roles).flatMap { role in
                 TLSConfiguration.identityKeys.map { "grpc.\(role).\($0)" }
                     + ["cert", "key", "ca"].map { "https.\(role).\($0)" }
             } + ["grpc.ca", "https.client.cert", "https.client.key", "https.client.ca"]

@@ -30,6 +30,26 @@ enum TLSSetup {
         }
     }
 
+    /// Keeps the certificates of a long-running command current, so that their renewal needs no restart.
+    static func watchCommand() throws(CommandFailure) {
+        let monitor = try SecurityFile.monitor()
+        do {
+            try monitor.subscribe("tls", files: { TLSConfiguration(settings: $0).files }) {
+                settings in
+                try UnknownSettings(settings).check()
+                let policy = try TLSConfiguration(settings: settings).policy(for: .grpcClient)
+                return { TLSEndpoint.grpcClient.apply(policy) }
+            }
+        } catch {
+            throw .state("\(error)")
+        }
+        Task.detached {
+            while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
+                SecurityReloader.log(monitor.poll())
+            }
+        }
+    }
+
     /// The flaws found in a client command's certificates.
     ///
     /// They explain a failed connection better than the peer's TLS alert does.

@@ -11,6 +11,8 @@ package enum CatalogChange: Sendable, Hashable {
     case dropDirectory(DirectoryID)
     /// Replaces a rule, if it is still the stored one; an empty rule stands for none.
     case replaceRule(CollectionRule, with: CollectionRule)
+    /// Replaces the site record, if it is still the stored one.
+    case replaceSite(SiteRecord, with: SiteRecord)
 }
 
 /// The result of applying a ``CatalogChange``.
@@ -43,6 +45,8 @@ package struct Catalog: Sendable, Hashable {
     private static let firstDirectoryPage: UInt64 = 1 << 32
     /// The number of the page that holds all rules, and exists only in snapshots.
     private static let rulePage: UInt64 = 1 << 33
+    /// Like ``rulePage``, for the site record.
+    private static let sitePage = rulePage + 1
 
     /// The catalog's id; 0 while the catalog is not enabled.
     ///
@@ -51,6 +55,7 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var authority: UInt64 = 0
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var rules = RuleTable()
+    package private(set) var site = SiteRecord()
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages = PageTable()
@@ -97,6 +102,16 @@ package struct Catalog: Sendable, Hashable {
         volumePages.flatMap { pages[$0]?.keys.map { VolumeID(truncatingIfNeeded: $0) } ?? [] }
     }
 
+    /// Returns the volumes whose rows differ from those of an earlier copy, ascending.
+    ///
+    /// Unchanged pages share their storage, so they cost nothing to compare.
+    package func changedVolumes(since old: Catalog) -> [VolumeID] {
+        guard pages != old.pages else { return [] }
+        return Set(volumePages + old.volumePages).filter { pages[$0] != old.pages[$0] }
+            .flatMap { Set((pages[$0]?.keys ?? []) + (old.pages[$0]?.keys ?? [])) }
+            .map { VolumeID(truncatingIfNeeded: $0) }.filter { self[$0] != old[$0] }.sorted()
+    }
+
     package func contains(_ id: VolumeID) -> Bool {
         pages[Catalog.page(of: id)]?.reader(for: UInt64(id)) != nil
     }
@@ -128,6 +143,9 @@ package struct Catalog: Sendable, Hashable {
             set(nil, for: id.bits, in: Catalog.page(of: id))
             directories[id] = nil
         case .replaceRule(let old, let new): return rules.replace(old, with: new)
+        case .replaceSite(let old, let new):
+            guard site == old, !old.state.isNewer(than: new.state) else { return .conflict }
+            site = new
         }
         return .applied
     }
@@ -209,6 +227,11 @@ extension Catalog {
         var (encoded, out) = (pages.bytes, RowWriter())
         for rule in rules.all { out.put(rule) }
         if !rules.isEmpty { encoded[Catalog.rulePage] = out.bytes }
+        if site != SiteRecord() {
+            out = RowWriter()
+            out.put(site)
+            encoded[Catalog.sitePage] = out.bytes
+        }
         return encoded
     }
 
@@ -222,7 +245,13 @@ extension Catalog {
                 throw .invalidRow(at: input.position)
             }
         }
-        for (number, bytes) in encoded where number != Catalog.rulePage {
+        if let bytes = encoded[Catalog.sitePage] {
+            input = RowReader(bytes)
+            site = try input.site()
+            guard input.isAtEnd else { throw .invalidRow(at: input.position) }
+        }
+        for (number, bytes) in encoded
+        where number != Catalog.rulePage && number != Catalog.sitePage {
             let page = try RowPage(decoding: bytes) { (input) throws(MasterCodingError) in
                 try index(&input, inPage: number)
             }

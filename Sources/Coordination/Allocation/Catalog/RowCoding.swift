@@ -104,6 +104,11 @@ struct RowWriter {
         if let ratio = rule.shards { bytes += [UInt8(ratio.data), UInt8(ratio.parity)] }
     }
 
+    mutating func put(_ record: SiteRecord) {
+        put(UInt64(record.words.count))
+        for word in record.words { put(word) }
+    }
+
     mutating func put(_ change: CatalogChange) {
         switch change {
         case .put(let row):
@@ -121,6 +126,10 @@ struct RowWriter {
             put(id)
         case .replaceRule(let old, let new):
             put(byte: 5)
+            put(old)
+            put(new)
+        case .replaceSite(let old, let new):
+            put(byte: 6)
             put(old)
             put(new)
         }
@@ -271,6 +280,12 @@ struct RowReader {
         return rule
     }
 
+    mutating func site() throws(MasterCodingError) -> SiteRecord {
+        var words: [UInt64] = []
+        for _ in 0..<(try count()) { words.append(try number()) }
+        return try checked(SiteRecord(words: words))
+    }
+
     mutating func change() throws(MasterCodingError) -> CatalogChange {
         switch try byte() {
         case 1: return .put(try volume())
@@ -278,6 +293,7 @@ struct RowReader {
         case 3: return .putDirectory(try directory())
         case 4: return .dropDirectory(try place())
         case 5: return .replaceRule(try rule(), with: try rule())
+        case 6: return .replaceSite(try site(), with: try site())
         default: throw .invalidRow(at: position)
         }
     }
@@ -294,6 +310,7 @@ extension CatalogChange {
         switch self {
         case .put(let row) where row.stage == .converting || !row.encodings.isEmpty: .erasureCoding
         case .replaceRule: .rules
+        case .replaceSite: .sites
         default: .catalog
         }
     }

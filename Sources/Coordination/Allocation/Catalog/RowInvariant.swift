@@ -63,7 +63,8 @@ extension VolumeRow.Stage {
         case .adopting, .converting: [.established, .deleted]
         case .established: [.adopting, .deleted]
         // An operator may accept a replica that was found later, or convert SeaweedFS's shards.
-        case .deleted: [.established, .converting]
+        // A mirror creates the volume again if the other site has it.
+        case .deleted: [.established, .converting, .creating]
         }
     }
 }

@@ -122,9 +122,16 @@ package struct VolumeRow: Sendable, Hashable {
 
 extension VolumeRow {
     /// Begins a creation; each server will choose one of its `directories` for its replica.
-    package init(creating info: VolumeInfo, in directories: [[DirectoryID]]) {
+    ///
+    /// The volume inherits the epochs and retired encodings of a `deleted` one with its id.
+    package init(
+        creating info: VolumeInfo, in directories: [[DirectoryID]], after deleted: VolumeRow? = nil
+    ) {
         self.init(info, stage: .creating, mode: directories.count > 1 ? .compatibility : .single)
         expectCopy(in: Array(directories.joined()))
+        guard let deleted else { return }
+        (revision, epoch, memberEpoch) = (deleted.revision, deleted.epoch, deleted.memberEpoch)
+        encodings.retired = deleted.encodings.retired
     }
 
     /// Ends a creation; the replicas are empty and so equal, which lets them begin with epochs.
@@ -132,6 +139,9 @@ extension VolumeRow {
         (replicas, stage) = (members.map { CatalogReplica($0, .member) }, .established)
         if canFence, members.count > 1 { mode = .epochs }
     }
+
+    /// Whether the row stands for a creation that has failed, and not for a deletion.
+    package var isAbandoned: Bool { stage == .deleted && memberEpoch == 0 }
 
     /// Gives up an interrupted creation whose replicas have no files.
     package mutating func abandonCreation() { stage = .deleted }

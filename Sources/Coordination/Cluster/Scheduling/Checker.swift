@@ -225,9 +225,12 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         guard set.isCatalogEnabled else { return comparison() ?? expiry() }
-        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1,
-            set.members.contains(where: { $0.status?.hasFingerprints == false }),
-            let job = job(.prepare, [.prepare, .heal], load: .scan)
+        if set.members.contains(where: { $0.status?.hasFingerprints == false }),
+            set.supports(.directives),
+            set.row.mode == .compatibility && set.members.count > 1
+                || map.catalog.site.state.role != .none,
+            let job = job(
+                .prepare, set.members.count > 1 ? [.prepare, .heal] : [.prepare], load: .scan)
         {
             return job
         }

@@ -183,13 +183,16 @@ extension Planner {
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
         -> Job
     {
-        guard ReplicaSet(info.id, in: map) == nil else {
+        let old = ReplicaSet(info.id, in: map)
+        if let old,
+            old.row.stage != .deleted || old.replicas.contains(where: { $0.observed != nil })
+        {
             throw Obstacle(.refused, "volume \(info.id) exists already")
         }
         let directories = try keys.map { key throws(Obstacle) in
             try connected(key).directories.map(\.id)
         }
-        let row = VolumeRow(creating: info, in: directories)
+        let row = VolumeRow(creating: info, in: directories, after: old?.row)
         var job = Job(.create, volume: info.id)
         (job.collection, job.diskType) = (row.collection, row.diskType)
         job.steps = [.record(.put(row)), step]
@@ -454,6 +457,10 @@ extension Planner {
 
     /// Throws if a merge may still need the tombstones that a compaction drops.
     func requireCompactable(_ set: ReplicaSet) throws(Obstacle) {
+        if case let site = map.catalog.site.state, site.role == .fenced, let reason = site.refusal()
+        {
+            throw Obstacle(.refused, reason)
+        }
         if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
             throw Obstacle(
                 .refused,

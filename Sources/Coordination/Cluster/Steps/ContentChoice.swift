@@ -42,6 +42,14 @@ struct ContentChoice {
         return (equals[hasFailed ? Int(fence.epoch % UInt64(equals.count)) : 0], false)
     }
 
+    /// Returns how long the chosen content has certainly not been rolled back.
+    func currentTime(of content: Content) -> Duration {
+        // A replica that an operator has just accepted may not have heard that it was excluded.
+        let isContinued = set.row.mode == .epochs || set.members.allSatisfy(set.isActive)
+        return isContinued && !content.isMerged && content.source.replica.isWitness
+            ? content.source.currentFor : .zero
+    }
+
     /// Merges the other replicas into the best member, and returns that member.
     func merge(_ fence: Fence) async throws(StepError) -> Content {
         // Beside a witness, only a member that is ahead of the catalog can have anything to add.

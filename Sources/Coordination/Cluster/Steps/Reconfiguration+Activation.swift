@@ -5,7 +5,8 @@ internal import ReplicaControl
 /// The last step of a reconfiguration, which lets the members accept writes again.
 extension Reconfiguration {
     func activate(
-        _ members: [Fenced], leaving: [Fenced], _ row: VolumeRow, in epoch: Epoch
+        _ members: [Fenced], leaving: [Fenced], _ row: VolumeRow, in epoch: Epoch,
+        currentFor: Duration
     ) async throws(StepError) {
         let urls = members.map(\.replica.server.url)
         // Put leaving replicas on standby first, or they would serve stale reads once writes
@@ -22,7 +23,8 @@ extension Reconfiguration {
         try await activate(members.map(\.replica), in: epoch) { member in
             Activation(
                 mode: row.mode, replication: setting,
-                peers: urls.filter { $0 != member.server.url }, goal: row.encodings.goal)
+                peers: urls.filter { $0 != member.server.url }, goal: row.encodings.goal,
+                currentFor: currentFor)
         }
     }
 

@@ -23,6 +23,7 @@ struct Reconfiguration: Sendable {
     struct Fenced: Sendable {
         var replica: ObservedReplica
         var digest: ReplicaDigest?
+        var currentFor = Duration.zero
 
         var directory: DirectoryID { replica.directory }
         var isIncomplete: Bool { replica.status?.isIncomplete == true }
@@ -121,7 +122,9 @@ struct Reconfiguration: Sendable {
         if case .unknown(let reason) = verdict {
             warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
-        try await install(reconcile(fence, to: content), after: fence)
+        try await install(
+            reconcile(fence, to: content), after: fence, currentFor: choice.currentTime(of: content)
+        )
     }
 
     private func merge() async throws(StepError) {
@@ -268,7 +271,9 @@ struct Reconfiguration: Sendable {
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
             if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
-            return Fenced(replica: replica.replacing(status: reply.status), digest: reply.digest)
+            return Fenced(
+                replica: replica.replacing(status: reply.status), digest: reply.digest,
+                currentFor: reply.currentFor)
         }
         let all = members + outsiders
         var results = await all.inParallel { replica throws(StepError) in
@@ -448,7 +453,8 @@ struct Reconfiguration: Sendable {
 
     /// Commits the reconciled replicas that stay as the members, and activates them.
     private func install(
-        _ reconciled: [Fenced], excluding absorbed: [Fenced] = [], after fence: Fence
+        _ reconciled: [Fenced], excluding absorbed: [Fenced] = [], after fence: Fence,
+        currentFor: Duration = .zero
     ) async throws(StepError) {
         let (members, epoch) = (
             reconciled.filter { !change.drop.contains($0.directory) }, fence.epoch
@@ -461,7 +467,8 @@ struct Reconfiguration: Sendable {
         try requireRetirable(members)
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
         let row = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
-        try await activate(members, leaving: fence.members + absorbed, row, in: epoch)
+        try await activate(
+            members, leaving: fence.members + absorbed, row, in: epoch, currentFor: currentFor)
     }
 
     /// Tells the members to store the epoch on disk, if a member is added or former members exist.

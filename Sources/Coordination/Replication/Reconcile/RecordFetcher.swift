@@ -42,7 +42,7 @@ struct RecordFetcher {
     }
 
     /// A partially received record.
-    private struct Partial: Sendable {
+    struct Partial: Sendable {
         var receiver: RecordReceiver
         let length, appendTime: UInt64
         var received: UInt64 = 0
@@ -69,18 +69,25 @@ struct RecordFetcher {
             throw StepError(.failed, "\(peer.address) did not send the records that were asked for")
         }
         let (outcomes, rest) = try await access.run { [partial] volume in
-            var partial = partial
-            var outcomes: [(key: NeedleKey, outcome: Outcome)] = []
-            for piece in pieces {
-                guard let outcome = try RecordFetcher.take(piece, &partial, volume) else { break }
-                outcomes.append((piece.key, outcome))
-                partial = nil
-            }
-            return (outcomes, partial)
+            try RecordFetcher.take(pieces, after: partial, for: volume)
         }
         partial = rest
         keys = keys.dropFirst(outcomes.count)
         return outcomes
+    }
+
+    /// Returns the records that the pieces complete, and the one that they leave unfinished; blocks.
+    static func take(
+        _ pieces: [PeerReadReply.Piece], after earlier: Partial?, for volume: Volume
+    ) throws(NeedleError) -> ([(key: NeedleKey, outcome: Outcome)], Partial?) {
+        var partial = earlier
+        var outcomes: [(key: NeedleKey, outcome: Outcome)] = []
+        for piece in pieces {
+            guard let outcome = try take(piece, &partial, volume) else { break }
+            outcomes.append((piece.key, outcome))
+            partial = nil
+        }
+        return (outcomes, partial)
     }
 
     /// Adds a piece to its record; returns `nil` while the record is incomplete.

@@ -1,20 +1,36 @@
-internal import Model
+package import Model
 internal import Needles
-internal import ReplicaControl
+package import ReplicaControl
 
-/// Iterates, in key order, over the differences between the local replica and its peers.
+/// Answers queries about one replica, wherever that is.
+package protocol ReplicaReader: Sendable {
+    func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply
+}
+
+/// Reads a peer of the local replica, or without a peer, that replica itself.
+private struct MemberReader: ReplicaReader {
+    let access: ReplicaAccess
+    let peer: ReplicaPeer?
+
+    func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply {
+        if let peer { return try await access.read(query, from: peer) }
+        return try await access.run { try ReplicaSource(volume: $0).respond(query) }
+    }
+}
+
+/// Iterates, in key order, over the differences between one replica and its peers.
 ///
 /// Each file has a hash, its *fingerprint*, and a key range's *digest* sums those hashes.
 /// The comparison narrows in three steps: the *sections* whose digests the index stores, smaller
 /// ranges within the sections that differ, and the keys of the ranges that differ. Its cost
 /// therefore follows the differences, not the size of the volume. No file data is read.
-struct ReplicaDiff {
+package struct ReplicaDiff {
     /// A key that is missing, damaged or different on some replica.
-    struct Row: Sendable {
-        let key: NeedleKey
-        var own: PeerReadReply.Key?
+    package struct Row: Sendable {
+        package let key: NeedleKey
+        package var own: PeerReadReply.Key?
         /// The key's state on each peer, in the order of `peers`.
-        var others: [PeerReadReply.Key?]
+        package var others: [PeerReadReply.Key?]
 
         /// Returns the row with only those changes of incomplete peers that are later than `time`.
         ///
@@ -33,8 +49,8 @@ struct ReplicaDiff {
     /// The maximum number of local keys that one range digest covers.
     static let keysPerRange = 1024
 
-    private let access: ReplicaAccess
-    private let peers: [ReplicaPeer]
+    private let own: any ReplicaReader
+    private let peers: [any ReplicaReader]
     /// The keys whose sections were not compared yet.
     private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
     /// The keys of sections that may differ, and whose ranges were not compared yet, ascending.
@@ -46,13 +62,18 @@ struct ReplicaDiff {
     private(set) var hasIncompletePeer = false
 
     /// Creates a diff; without peers, every live file counts as a difference.
+    package init(own: any ReplicaReader, peers: [any ReplicaReader]) {
+        (self.own, self.peers) = (own, peers)
+    }
+
+    /// Creates a diff of the local replica.
     init(_ access: ReplicaAccess, peers: [ReplicaPeer]) {
-        self.access = access
-        self.peers = peers
+        own = MemberReader(access: access, peer: nil)
+        self.peers = peers.map { MemberReader(access: access, peer: $0) }
     }
 
     /// Returns the next batch of differences, possibly empty, or `nil` at the end.
-    mutating func next() async throws(StepError) -> [Row]? {
+    package mutating func next() async throws(StepError) -> [Row]? {
         guard differing.isEmpty else { return try await list(differing.removeFirst()) }
         if !suspect.isEmpty {
             try await compareRanges()
@@ -67,7 +88,7 @@ struct ReplicaDiff {
     private mutating func compareSections(
         from keys: ClosedRange<NeedleKey>
     ) async throws(StepError) {
-        let sections = try await access.run { ReplicaSource(volume: $0).sections(from: keys) }
+        let sections = try await own.read(.sections(keys)).ranges
         guard let last = sections.last?.keys.upperBound, !peers.isEmpty else {
             (suspect, uncompared) = ([keys], nil)
             return
@@ -77,19 +98,11 @@ struct ReplicaDiff {
     }
 
     private mutating func compareRanges() async throws(StepError) {
-        let (ranges, rest) = try await access.run { [suspect] volume in
-            var (ranges, rest) = ([RangeDigest](), suspect[...])
-            while ranges.count < PeerRead.rangeLimit, let keys = rest.popFirst() {
-                let range = try ReplicaSource(volume: volume)
-                    .digest(of: keys, limit: ReplicaDiff.keysPerRange)
-                ranges.append(range)
-                if let after = keys.after(range.keys.upperBound) {
-                    rest.insert(after, at: rest.startIndex)
-                }
-            }
-            return (ranges, Array(rest))
+        let ranges = try await own.read(.digests(suspect)).ranges
+        guard let last = ranges.last?.keys.upperBound else {
+            throw StepError(.failed, "a replica sent no digests")
         }
-        suspect = rest
+        suspect = suspect.compactMap { $0.lowerBound > last ? $0 : $0.after(last) }
         differing = try await differences(among: ranges)
     }
 
@@ -118,12 +131,12 @@ struct ReplicaDiff {
     /// The comparison stops where the first full page ends. The rest of `range` goes back into
     /// `differing`.
     private mutating func list(_ range: ClosedRange<NeedleKey>) async throws(StepError) -> [Row] {
-        let own = try await access.run { try ReplicaSource(volume: $0).keys(in: range) }
+        let own = try await self.own.read(.keys(range)).keys
         var others: [[PeerReadReply.Key]] = []
         for peer in peers {
             let keys = try await read(.keys(range), from: peer).keys
             guard keys.allSatisfy({ range.contains($0.key) }) else {
-                throw StepError(.failed, "\(peer.address) listed keys that were not asked for")
+                throw StepError(.failed, "a replica listed keys that were not asked for")
             }
             others.append(keys)
         }
@@ -147,17 +160,12 @@ struct ReplicaDiff {
     }
 
     private mutating func read(
-        _ query: PeerRead.Query, from peer: ReplicaPeer
+        _ query: PeerRead.Query, from peer: any ReplicaReader
     ) async throws(StepError) -> PeerReadReply {
-        let reply = try await access.read(query, from: peer)
+        let reply = try await peer.read(query)
         if reply.isIncomplete { hasIncompletePeer = true }
         return reply
     }
-}
-
-extension PeerReadReply.Key {
-    /// The fingerprint of a file; `nil` for a tombstone.
-    var content: UInt64? { isDeleted ? nil : fingerprint }
 }
 
 /// Runs disk work on the local replica and reads from its peers, checking for task cancellation

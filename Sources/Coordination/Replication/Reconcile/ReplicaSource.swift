@@ -35,6 +35,19 @@ struct ReplicaSource {
             piece.bytes = try table.read(
                 at: start, count: min(PeerRead.byteLimit, Int(table.length - start)))
             reply.pieces = [piece]
+        case .sections(let range): reply.ranges = sections(from: range)
+        case .digests(let ranges): reply.ranges = try digests(of: ranges)
+        case .states(let keys):
+            try check(keys.count, atMost: PeerRead.keyLimit, "keys")
+            reply.keys = try states(of: keys)
+        case .changes(let position):
+            guard
+                let found = try volume.changes(
+                    inFile: position.file, after: position.offset, limit: PeerRead.keyLimit)
+            else { break }
+            (reply.keys, reply.end) = (
+                listed(found.states), DataPosition(file: position.file, offset: found.end)
+            )
         case .changing:
             throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }
@@ -51,10 +64,26 @@ struct ReplicaSource {
 
     /// Returns the first ``PeerRead/keyLimit`` files and tombstones of a range.
     func keys(in range: ClosedRange<NeedleKey>) throws(NeedleError) -> [PeerReadReply.Key] {
+        listed(
+            try volume.keyStates(
+                from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit))
+    }
+
+    private func states(of keys: [NeedleKey]) throws(NeedleError) -> [PeerReadReply.Key] {
+        let states = try keys.map(volume.keyState).compactMap(\.self)
+        var found = listed(states)
+        for (index, state) in states.enumerated() {
+            let identity = try volume.identity(of: state)
+            (found[index].cookie, found[index].lastSecond) = (
+                identity.cookie, identity.lastSecond ?? 0
+            )
+        }
+        return found
+    }
+
+    private func listed(_ states: [KeyState]) -> [PeerReadReply.Key] {
         let (damaged, isIncomplete) = (Set(volume.damagedKeys), volume.isIncomplete)
-        return try volume.keyStates(
-            from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit
-        ).map {
+        return states.map {
             PeerReadReply.Key(
                 key: $0.key, fingerprint: $0.fingerprint,
                 appendTime: volume.originalTimes.time(of: $0),
@@ -62,6 +91,18 @@ struct ReplicaSource {
                 isDamaged: damaged.contains($0.key),
                 followsGaps: isIncomplete && !volume.mayBeOutdated($0.key))
         }
+    }
+
+    private func digests(of all: [ClosedRange<NeedleKey>]) throws(NeedleError) -> [RangeDigest] {
+        var (ranges, rest) = ([RangeDigest](), all[...])
+        while ranges.count < PeerRead.rangeLimit, let keys = rest.popFirst() {
+            let range = try digest(of: keys, limit: ReplicaDiff.keysPerRange)
+            ranges.append(range)
+            if let after = keys.after(range.keys.upperBound) {
+                rest.insert(after, at: rest.startIndex)
+            }
+        }
+        return ranges
     }
 
     /// Returns the digest of the first `limit` keys of a range, and the subrange that it covers.

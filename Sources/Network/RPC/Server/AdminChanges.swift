@@ -47,12 +47,13 @@ package struct AdminChanges: Sendable {
     {
         guard let request else { return [] }
         return zip(Mirror(reflecting: request).children, Mirror(reflecting: Request()).children)
-            .compactMap { field, standard in
+            .flatMap { field, standard -> [(name: String, value: String)] in
+                if let nested = field.value as? any WireMessage { return fields(of: nested) }
                 let value = "\(field.value)"
                 guard let name = field.label, name != "unknownFields",
                     field.value is Bool || value != "\(standard.value)"
-                else { return nil }
-                return (name, value)
+                else { return [] }
+                return [(name, value)]
             }
     }
 }

@@ -35,7 +35,8 @@ extension Directive {
                     mode: try known(VolumeMode(message: message.mode), "mode"),
                     replication: message.hasReplication ? ReplicaPlacement(stored: stored) : nil,
                     peers: message.urls,
-                    goal: ProtectionGoal(stored: UInt16(clamping: message.goal))))
+                    goal: ProtectionGoal(stored: UInt16(clamping: message.goal)),
+                    currentFor: .microseconds(message.currentMicros)))
         case .standBy:
             action = .standBy(
                 Standby(isMember: message.isMember, witnesses: message.urls, reason: message.reason)
@@ -73,6 +74,7 @@ extension Directive {
         case .activate(let activation):
             (code, message.urls) = (.activate, activation.peers)
             message.mode = UInt32(activation.mode.rawValue)
+            message.currentMicros = activation.currentFor.micros
             message.goal = UInt32(activation.goal?.stored ?? 0)
             if let wanted = activation.replication { message.replication = UInt32(wanted.stored) }
         case .standBy(let standby):
@@ -114,7 +116,7 @@ extension VolumeServerPb_DirectiveResult {
         case .failure(let failure):
             (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
         case .success(let reply):
-            status = reply.status.message
+            (status, currentMicros) = (reply.status.message, reply.currentFor.micros)
             if let digest = reply.digest { (digestSum, digestFiles) = (digest.sum, digest.files) }
             (files, displaced, unresolved) = (reply.files, reply.displaced, reply.unresolved)
         }
@@ -127,6 +129,7 @@ extension VolumeServerPb_DirectiveResult {
         var reply = DirectiveReply(status: ReplicaStatus(status))
         if hasDigestSum { reply.digest = ReplicaDigest(sum: digestSum, files: digestFiles) }
         (reply.files, reply.displaced, reply.unresolved) = (files, displaced, unresolved)
+        reply.currentFor = .microseconds(currentMicros)
         return .success(reply)
     }
 }

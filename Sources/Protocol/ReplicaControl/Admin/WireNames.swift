@@ -106,6 +106,8 @@ package enum CauseName: String, Sendable, CaseIterable {
     case cancelled = "cancelled"
     /// An assign was refused, because the collection has reached its quota.
     case quota = "quota"
+    /// An assign was refused, because this site of a mirror is not the primary.
+    case standby = "standby"
 
     package init(_ kind: StepError.Kind) {
         switch kind {

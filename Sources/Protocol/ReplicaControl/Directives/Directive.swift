@@ -92,11 +92,14 @@ package struct Activation: Sendable, Hashable {
     package var peers: [String]
     /// The goal to store, if the volume is encoded.
     package var goal: ProtectionGoal?
+    /// The ``DirectiveReply/currentFor`` of the witness whose content the members have.
+    package var currentFor: Duration
 
     package init(
         mode: VolumeMode, replication: ReplicaPlacement?, peers: [String],
-        goal: ProtectionGoal? = nil
+        goal: ProtectionGoal? = nil, currentFor: Duration = .zero
     ) {
+        self.currentFor = currentFor
         self.goal = goal
         self.mode = mode
         self.replication = replication
@@ -181,6 +184,8 @@ package struct DirectiveReply: Sendable, Hashable {
     /// The number of files that `heal` left damaged, but that may be intact on a peer that did not
     /// respond.
     package var unresolved: UInt64 = 0
+    /// After a fence, how long the replica's content has certainly not been rolled back.
+    package var currentFor = Duration.zero
 
     package init(status: ReplicaStatus) { self.status = status }
 }

@@ -24,6 +24,15 @@ package struct PeerRead: Sendable, Hashable {
         ///
         /// The reply has one piece, whose length is that of both together.
         case table(EncodingID, offset: UInt64)
+        /// Lists the stored digests of the first sections of a range; none if it must be scanned.
+        case sections(ClosedRange<NeedleKey>)
+        /// Splits ascending ranges into small ones, and lists the digests of the first few.
+        case digests([ClosedRange<NeedleKey>])
+        /// Describes those of up to ``PeerRead/keyLimit`` keys that have a file or a tombstone, with
+        /// all that decides between two sites' versions.
+        case states([NeedleKey])
+        /// Lists the present state of the first keys that were changed after a position.
+        case changes(after: DataPosition)
     }
 
     /// The maximum number of ranges in one query.
@@ -72,6 +81,13 @@ package struct PeerReadReply: Sendable, Hashable {
         package var isDamaged: Bool
         /// Whether the peer is incomplete, but no lost record can have replaced this file.
         package var followsGaps: Bool
+        /// In a reply to `states`, the cookie of the file or deleted file, if it is known.
+        package var cookie: UInt32?
+        /// In a reply to `states`, the Unix second after which the file may go; 0 without a TTL.
+        package var lastSecond: UInt64 = 0
+
+        /// The fingerprint of a file; `nil` for a tombstone.
+        package var content: UInt64? { isDeleted ? nil : fingerprint }
 
         package init(
             key: NeedleKey, fingerprint: UInt64, appendTime: UInt64, isDeleted: Bool,
@@ -126,6 +142,13 @@ package struct PeerReadReply: Sendable, Hashable {
     package var keys: [Key] = []
     /// The records for a prefix of the requested keys; only the last may be cut short.
     package var pieces: [Piece] = []
+    package var ranges: [RangeDigest] = []
+    /// Where the reply to `changes` ends; `nil` if the position is no longer valid.
+    package var end: DataPosition?
+    /// In a reply to `states`, the peer's time in Unix nanoseconds.
+    package var clock: UInt64 = 0
+    /// In a reply to `states`, how long the content has certainly not been rolled back.
+    package var currentFor = Duration.zero
 
     package init() {}
 }

@@ -9,9 +9,11 @@ package enum ProtocolLevel: UInt8, Sendable, Comparable {
     /// Release 0.4: the server reports room by directory, moves replicas between its directories,
     /// and stores each ``ProtectionGoal``.
     case directories
+    /// Release 0.5: the server obeys a ``SiteState``, and takes part in a mirror.
+    case sites
 
     /// The level of this release.
-    package static let current = ProtocolLevel.directories
+    package static let current = ProtocolLevel.sites
 
     package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
         one.rawValue < other.rawValue

@@ -63,6 +63,7 @@ public struct ServerReport: Sendable, Equatable {
     package static let savedRecordLimit = 1024
     package var clock = ClockStatus()
     package var requests: RequestCounts?
+    package var site = SiteState()
 
     /// Creates a report.
     public init(
@@ -146,6 +147,7 @@ public struct ReportReply: Sendable, Hashable {
     public var masters: [String]
     /// Ids of the server's directories that are being drained.
     public var closedDirectories: Set<String>
+    package var site = SiteState()
 
     /// Creates a response.
     public init(

@@ -75,6 +75,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var requestCount: UInt64 = 0
     public var errorCount: UInt64 = 0
     public var latencyCounts: [UInt64] = []
+    public var site: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -132,6 +133,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1060: try reader.read(&requestCount)
         case 1061: try reader.read(&errorCount)
         case 1062: try reader.read(&latencyCounts)
+        case 1070: try reader.read(&site)
         default: reader.keep()
         }
     }
@@ -189,6 +191,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1060, requestCount)
         writer.write(1061, errorCount)
         writer.write(1062, latencyCounts)
+        writer.write(1070, site)
     }
 }
 
@@ -234,6 +237,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
     public var closedDirectories: [String] = []
     public var catalogAuthority: UInt64 = 0
     public var acceptsDeltas = false
+    public var site: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -253,6 +257,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         case 1004: try reader.read(&closedDirectories)
         case 1005: try reader.read(&catalogAuthority)
         case 1006: try reader.read(&acceptsDeltas)
+        case 1007: try reader.read(&site)
         default: reader.keep()
         }
     }
@@ -272,6 +277,7 @@ public struct MasterPb_HeartbeatResponse: WireMessage {
         writer.write(1004, closedDirectories)
         writer.write(1005, catalogAuthority)
         writer.write(1006, acceptsDeltas)
+        writer.write(1007, site)
     }
 }
 

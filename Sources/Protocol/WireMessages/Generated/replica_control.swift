@@ -141,6 +141,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     public mutating func clearReplication() { _replication = nil }
     private var _replication: UInt32?
     public var goal: UInt32 = 0
+    public var currentMicros: Int64 = 0
     public var urls: [String] = []
     public var isMember = false
     public var reason = ""
@@ -165,6 +166,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 6: try reader.read(&mode)
         case 7: try reader.read(&_replication)
         case 20: try reader.read(&goal)
+        case 21: try reader.read(&currentMicros)
         case 8: try reader.read(&urls)
         case 9: try reader.read(&isMember)
         case 10: try reader.read(&reason)
@@ -201,6 +203,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(18, acceptsLoss)
         writer.write(19, directory)
         writer.write(20, goal)
+        writer.write(21, currentMicros)
     }
 }
 
@@ -261,6 +264,7 @@ public struct VolumeServerPb_DirectiveResult: WireMessage {
     public var files: UInt64 = 0
     public var displaced: UInt64 = 0
     public var unresolved: UInt64 = 0
+    public var currentMicros: Int64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -274,6 +278,7 @@ public struct VolumeServerPb_DirectiveResult: WireMessage {
         case 7: try reader.read(&files)
         case 8: try reader.read(&displaced)
         case 9: try reader.read(&unresolved)
+        case 10: try reader.read(&currentMicros)
         default: reader.keep()
         }
     }
@@ -287,5 +292,6 @@ public struct VolumeServerPb_DirectiveResult: WireMessage {
         writer.write(7, files)
         writer.write(8, displaced)
         writer.write(9, unresolved)
+        writer.write(10, currentMicros)
     }
 }

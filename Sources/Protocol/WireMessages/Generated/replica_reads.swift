@@ -13,7 +13,11 @@ public enum VolumeServerPb_ReplicaReads {
 /// 2 the files and tombstones of a single range;
 /// 3 the newest records of the keys, starting at offset in the first record;
 /// 4 the keys with changes in flight, for which the replica must be active in epoch;
-/// 5 the table of a thin replica on encoding_id, starting at offset.
+/// 5 the table of a thin replica on encoding_id, starting at offset;
+/// 6 the stored digests of the first sections of a single range;
+/// 7 the digests of the first small parts of the ranges;
+/// 8 the files and tombstones of the keys, with their cookies and expiry;
+/// 9 the keys that were changed after offset in the data file with the number file.
 /// If fence is set, the replica must be fenced in that epoch.
 public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public struct KeyRange: WireMessage {
@@ -55,6 +59,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
     public var offset: UInt64 = 0
     public var epoch: UInt64 = 0
     public var encodingID: UInt64 = 0
+    public var file: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -68,6 +73,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         case 7: try reader.read(&offset)
         case 8: try reader.read(&epoch)
         case 9: try reader.read(&encodingID)
+        case 10: try reader.read(&file)
         default: reader.keep()
         }
     }
@@ -81,6 +87,7 @@ public struct VolumeServerPb_ReadReplicaRequest: WireMessage {
         writer.write(7, offset)
         writer.write(8, epoch)
         writer.write(9, encodingID)
+        writer.write(10, file)
     }
 }
 
@@ -93,6 +100,14 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         public var isDeleted = false
         public var isDamaged = false
         public var followsGaps = false
+        public var cookie: UInt32 {
+            get { _cookie ?? 0 }
+            set { _cookie = newValue }
+        }
+        public var hasCookie: Bool { _cookie != nil }
+        public mutating func clearCookie() { _cookie = nil }
+        private var _cookie: UInt32?
+        public var lastSecond: UInt64 = 0
         public var unknownFields: [UInt8] = []
         public init() {}
         public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -103,6 +118,8 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
             case 4: try reader.read(&isDeleted)
             case 5: try reader.read(&isDamaged)
             case 6: try reader.read(&followsGaps)
+            case 7: try reader.read(&_cookie)
+            case 8: try reader.read(&lastSecond)
             default: reader.keep()
             }
         }
@@ -113,6 +130,8 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
             writer.write(4, isDeleted)
             writer.write(5, isDamaged)
             writer.write(6, followsGaps)
+            writer.write(7, _cookie)
+            writer.write(8, lastSecond)
         }
     }
 
@@ -163,6 +182,17 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
     public var differences: [UInt32] = []
     public var keys: [VolumeServerPb_ReadReplicaResponse.Key] = []
     public var pieces: [VolumeServerPb_ReadReplicaResponse.Piece] = []
+    public var ranges: [VolumeServerPb_ReadReplicaRequest.KeyRange] = []
+    public var file: UInt64 {
+        get { _file ?? 0 }
+        set { _file = newValue }
+    }
+    public var hasFile: Bool { _file != nil }
+    public mutating func clearFile() { _file = nil }
+    private var _file: UInt64?
+    public var offset: UInt64 = 0
+    public var clock: UInt64 = 0
+    public var currentMicros: Int64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -173,6 +203,11 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         case 4: try reader.read(&differences)
         case 5: try reader.read(&keys)
         case 6: try reader.read(&pieces)
+        case 7: try reader.read(&ranges)
+        case 8: try reader.read(&_file)
+        case 9: try reader.read(&offset)
+        case 10: try reader.read(&clock)
+        case 11: try reader.read(&currentMicros)
         default: reader.keep()
         }
     }
@@ -183,5 +218,10 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         writer.write(4, differences)
         writer.write(5, keys)
         writer.write(6, pieces)
+        writer.write(7, ranges)
+        writer.write(8, _file)
+        writer.write(9, offset)
+        writer.write(10, clock)
+        writer.write(11, currentMicros)
     }
 }

@@ -1,0 +1,68 @@
+internal import Bytes
+package import ClusterClient
+package import Model
+internal import Needles
+internal import Platform
+package import ReplicaControl
+
+/// Saves raw records from a replica as files that are named by their ids.
+package final class RecordSaver {
+    private let target: DirectoryTarget
+    /// The pieces of a large record that have arrived so far.
+    private var spool: (any DiskFile)?
+
+    package init(directory: String) throws(ClientFailure) {
+        target = try DirectoryTarget(directory)
+    }
+
+    /// Takes a record, or the piece at `offset` of a larger one, for the subdirectory `folder`.
+    package func take(
+        _ piece: PeerReadReply.Piece, at offset: UInt64, of volume: VolumeID, into folder: String
+    ) throws {
+        let file = try spool ?? ScratchDirectory.namelessFile()
+        spool = file
+        let bytes = piece.bytes
+        try unsafe file.write(bytes.span.bytes, at: offset)
+        guard offset + UInt64(bytes.count) >= piece.length else { return }
+        let record = DetachedRecord(of: volume, version: piece.version) { offset, count in
+            var part = [UInt8](repeating: 0, count: count)
+            let read = unsafe part.withUnsafeMutableBytes {
+                try? unsafe file.read(into: $0, at: offset)
+            }
+            return read == count ? part : nil
+        }
+        guard let needle = try record?.read() else {
+            throw ClientFailure("a record has no valid header")
+        }
+        try save(
+            needle, as: FileID(volume: volume, key: needle.id, cookie: needle.cookie), in: folder)
+    }
+
+    private func save(_ needle: StoredNeedle, as id: FileID, in folder: String) throws {
+        var (content, suffix) = (
+            ExportContent.stored(needle.body), needle.isChunkManifest ? ".manifest" : ""
+        )
+        if try needle.holdsGzip() {
+            do { content = try .decompressed(needle.body) } catch is InflateError {
+                suffix += ".gz"
+            }
+        }
+        let name = needle.name.flatMap {
+            Array($0.readableBytesView).split(separator: UInt8(ascii: "/")).last
+        }
+        let wanted =
+            Array("\(folder)/\(id)".utf8)
+            + (name.map { [UInt8(ascii: "_")] + ExportPath.portable(Array($0)) } ?? [])
+        for path in ExportPath.candidates(for: wanted, suffix: suffix, id: id) {
+            if try [.saved, .present].contains(
+                target.add(content, at: path, modified: needle.lastModified))
+            {
+                return
+            }
+        }
+        throw ClientFailure("all names for \(id) are taken, or refused by the file system")
+    }
+
+    /// Makes the saved files durable.
+    package func sync() throws { _ = try target.finish(.someVolumes) }
+}

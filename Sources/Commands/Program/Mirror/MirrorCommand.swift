@@ -1,0 +1,156 @@
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Log
+internal import Mirror
+internal import Model
+internal import ReplicaControl
+
+/// `weed mirror`: keeps a standby cluster in another place.
+enum MirrorCommand {
+    static let command = Command(
+        "mirror", "Keep a standby cluster at a second site, and switch to it.",
+        commands: [
+            FollowCommand.command, Run.command, Status.command, PromoteCommand.command,
+            ResolveCommand.command, DetachCommand.command,
+        ])
+
+    /// `weed mirror run`.
+    struct Run: Runnable {
+        static let command = Command(
+            "run", "Copy the primary's changes to the standby, until stopped.",
+            details: """
+                weed mirror run -master=b1:9333 -peer=a1:9333
+
+                The process stores nothing, and copies in whichever direction the roles require. It must \
+                reach the gRPC ports of all masters and volume servers of both sites. A second process \
+                waits, and takes over 10 seconds after the first has stopped.
+                """, Run.init)
+
+        private let masters: MasterList
+        private let peer: PeerFlag
+        private let megabytesPerSecond: Int
+        private let keepDeleted: Period
+        private let isLogJSON: Bool
+
+        init(_ flags: FlagReader) {
+            (masters, peer) = (MasterList(flags, alias: nil), PeerFlag(flags))
+            megabytesPerSecond = flags.value(
+                "limitMBps", default: 50, "Transfer rate limit in MB/s; 0 is unlimited.")
+            keepDeleted = Period(
+                flags, "keepDeleted", default: 86_400,
+                "How long the standby keeps a volume that the primary has deleted.")
+            isLogJSON = flags.isOn("log_json", "Write log lines as JSON.")
+        }
+
+        func check() throws {
+            _ = try peer.site()
+            guard (0...1_000_000).contains(megabytesPerSecond) else {
+                throw UsageError("-limitMBps must be between 0 and 1000000")
+            }
+        }
+
+        func run() throws {
+            if isLogJSON { Terminal.writeJSON() }
+            ProcessSetup.prepareServer()
+            InterruptCleanup.install()
+            try TLSSetup.watchCommand()
+            try LiveMirror(logger: Logger(label: "mirror", isJSON: isLogJSON)).run { environment in
+                var process = MirrorProcess(
+                    RemoteSite(masters), try peer.site(),
+                    bytesPerSecond: Double(megabytesPerSecond << 20),
+                    keepDeleted: .seconds(keepDeleted.seconds), environment)
+                await process.run()
+            }
+        }
+    }
+
+    /// `weed mirror status`.
+    struct Status: Runnable {
+        static let command = Command(
+            "status", "Show this site's role, the lag, and what holds the standby back.",
+            details: """
+                weed mirror status -master=b1:9333
+
+                The standby has every change that was acknowledged longer ago than the lag. The command \
+                exits with 1 for a lag above -maxLag, disputed or damaged files, or a fenced site.
+                """, Status.init)
+
+        private let admin: AdminFlags
+
+        init(_ flags: FlagReader) { admin = AdminFlags(flags) }
+
+        func run() throws {
+            let site = RemoteSite(admin.masters)
+            let status = try site.status()
+            let (findings, concerns) = (status.findings, status.concerns(master: site.name))
+            var lines = [
+                "role: \(status.state.role), in generation \(status.state.generation)",
+                "lag: \(status.lagText)",
+            ]
+            if status.state.role == .none { lines = ["this cluster is not part of a mirror"] }
+            if !findings.deletedVolumes.isEmpty {
+                lines.append(
+                    "deleted on the primary, and kept for -keepDeleted: volume \(findings.deletedVolumes.listed(20))"
+                )
+            }
+            let explained = concerns.flatMap(\.reasons)
+            lines += findings.problems.map(\.text).filter { !explained.contains($0) }.map {
+                "warning: \($0)"
+            }
+            lines += concerns.flatMap {
+                ["", $0.title] + ($0.reasons + [$0.remedy]).map { "  \($0)" }
+            }
+            admin.format.print(
+                lines.map(Terminal.line).joined(separator: "\n"), fields: status.write)
+            guard concerns.isEmpty else { throw CommandFailure("the mirror is not healthy") }
+        }
+    }
+}
+
+extension RemoteSite {
+    func status() throws(CommandFailure) -> MirrorStatus {
+        try LiveMirror().run { _ in try await self.describe().status }
+    }
+
+    /// Prints what a command has done, or as JSON, the status that has resulted.
+    func print(_ text: String, as format: OutputFormat) throws(CommandFailure) {
+        guard format == .json else { return Terminal.out(text) }
+        format.print(text, fields: try status().write)
+    }
+}
+
+/// `-peer`, the masters of the other site.
+struct PeerFlag: Sendable {
+    private let masters: MasterList?
+
+    init(_ flags: FlagReader) {
+        flags.advise(on: "peer", "Write each master with its port, such as 127.0.0.1:9333.")
+        masters = flags.optional("peer", "Comma-separated host:port of the other site's masters.")
+    }
+
+    func site() throws(UsageError) -> RemoteSite {
+        guard let masters else { throw UsageError("name the other site's masters with -peer") }
+        return RemoteSite(masters)
+    }
+}
+
+/// A length of time as a flag value, such as `90s` or `24h`; a bare number is in seconds.
+struct Period: FlagValue, Sendable {
+    let seconds: UInt64
+
+    private init(seconds: UInt64) { self.seconds = seconds }
+
+    init?(argument: String) {
+        guard let seconds = UInt32(argument).map(UInt64.init) ?? UnitScale.seconds.amount(argument)
+        else { return nil }
+        self.seconds = seconds
+    }
+
+    init(_ flags: FlagReader, _ name: String, default seconds: UInt64, _ help: String) {
+        flags.advise(on: name, "Write a time such as 90s, 10m, 24h or 7d.")
+        self = flags.value(name, default: Period(seconds: seconds), help)
+    }
+
+    var argument: String { UnitScale.seconds.text(seconds) }
+}

@@ -1,0 +1,152 @@
+internal import ClusterClient
+internal import CommandSupport
+internal import Log
+internal import Mirror
+internal import Model
+internal import PeerCalls
+internal import RPC
+internal import ReplicaControl
+internal import Sockets
+internal import Synchronization
+internal import WireMessages
+
+/// Reaches a site's masters and volume servers over gRPC.
+final class RemoteSite: SiteAccess {
+    /// A question's timeout doubles while it expires, because a first list may be long and the link slow.
+    private static let questionTimeouts = Duration.seconds(5)...Duration.seconds(20)
+    private static let changeTimeout = Duration.seconds(30), copyTimeout = Duration.seconds(300)
+
+    let name: String
+    private let masters: [PeerAddress]
+    /// The index of the master to ask first.
+    private let preferred = Atomic(0)
+    /// Files travel on connections of their own, so that they do not delay the rounds.
+    private let control = PeerChannels(loops: .shared, connectionLimit: 4096),
+        bulk = PeerChannels(loops: .shared, connectionLimit: 4096)
+    private let slow = Mutex<[PeerAddress: Duration]>([:])
+
+    init(_ list: MasterList) {
+        (name, masters) = (list.masters.map(\.description).joined(separator: ","), list.masters)
+    }
+
+    private func call<Request, Response>(
+        _ address: PeerAddress, on channels: PeerChannels, timeout: Duration,
+        _ method: UnaryMethod<Request, Response>, _ request: Request
+    ) async throws(StepError) -> Response {
+        do {
+            return try await channels.call(address, timeout: timeout) { client in
+                do {
+                    return try await client.unary(method, request)
+                } catch let error as RPCError where error.code == .unimplemented {
+                    throw PeerError(
+                        .refused,
+                        "\(address) knows no mirrors: it runs SeaweedFS or an earlier release, "
+                            + "or is another kind of server"
+                    )
+                }
+            }
+        } catch {
+            throw StepError(call: error)
+        }
+    }
+
+    private func ask<Request, Response>(
+        _ address: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request
+    ) async throws(StepError) -> Response {
+        let (began, limits) = (ContinuousClock.now, Self.questionTimeouts)
+        defer {
+            let next = min(limits.upperBound, (ContinuousClock.now - began) * 2)
+            slow.withLock { $0[address] = next > limits.lowerBound ? next : nil }
+        }
+        return try await call(
+            address, on: control, timeout: slow.withLock { $0[address] } ?? limits.lowerBound,
+            method, request)
+    }
+
+    func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
+        async throws(StepError) -> SiteOverview
+    {
+        let first = preferred.load(ordering: .relaxed)
+        var failures: [StepError] = []
+        for index in masters.indices.map({ (first + $0) % masters.count }) {
+            do {
+                let response = try await ask(
+                    masters[index], MasterPb_Sites.describeSite,
+                    .init(after: cursor, reporting: report))
+                preferred.store(index, ordering: .relaxed)
+                return try response.decoded()
+            } catch {
+                failures.append(error)
+            }
+        }
+        throw StepError(
+            failures[0].kind, failures.prefix(3).map(\.description).joined(separator: "; "))
+    }
+
+    func change(_ request: SiteRequest) async throws(StepError) {
+        let master = masters[preferred.load(ordering: .relaxed)]
+        let response = try await call(
+            master, on: control, timeout: Self.changeTimeout, MasterPb_Sites.changeSite,
+            .init(request))
+        if let failure = response.failure { throw StepError(failure.kind, "\(name): \(failure)") }
+    }
+
+    func listChanges(on server: PeerAddress, after cursor: ChangeCursor?) async throws(StepError)
+        -> ServerChanges
+    {
+        try await ask(
+            server, VolumeServerPb_SiteReplicas.listChanges,
+            .with { if let cursor { $0.cursor = .init(cursor) } }
+        ).decoded()
+    }
+
+    func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply {
+        try await bulk.read(read, from: server)
+    }
+
+    func copy(_ request: CopyRequest, to server: PeerAddress) async throws(StepError)
+        -> [CopyRequest.Outcome]
+    {
+        try await call(
+            server, on: bulk, timeout: Self.copyTimeout, VolumeServerPb_SiteReplicas.copyFiles,
+            .init(request)
+        ).decoded()
+    }
+}
+
+/// The real clock and tasks of a mirror command.
+struct LiveMirror: MirrorEnvironment {
+    /// The log of a service; other commands write to standard error.
+    var logger: Logger?
+    let origin = ContinuousClock.now
+
+    var now: Duration { .now - origin }
+
+    func sleep(for duration: Duration) async throws(StepError) {
+        guard (try? await Task.sleep(for: duration)) != nil else {
+            throw StepError(.cancelled, "the replica went away")
+        }
+    }
+
+    func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
+        Task.detached(operation: body)
+    }
+
+    func random() -> UInt64 { .random(in: .min ... .max) }
+
+    func log(_ message: String, isWarning: Bool) {
+        guard let logger else {
+            return Terminal.error("weed: \(Terminal.line(message))", isWarning ? .warning : .info)
+        }
+        if isWarning { logger.warning("\(message)") } else { logger.info("\(message)") }
+    }
+
+    /// Runs `body`, and blocks the command's thread until it finishes.
+    func run<Value: Sendable>(_ body: @escaping @Sendable (LiveMirror) async throws -> Value)
+        throws(CommandFailure) -> Value
+    {
+        try Work.run { () async throws(CommandFailure) in
+            do { return try await body(self) } catch { throw CommandFailure(thrown: error) }
+        }
+    }
+}

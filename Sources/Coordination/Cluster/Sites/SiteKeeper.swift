@@ -1,0 +1,209 @@
+internal import Allocation
+internal import Model
+package import ReplicaControl
+
+/// What a ``SiteKeeper`` needs from its master beyond the catalog.
+package protocol SiteResources: Sendable {
+    /// Unix nanoseconds.
+    var wallClock: UInt64 { get }
+    var usedIDs: UsedIDs { get }
+    /// Ensures that no master gives out these ids, or smaller ones, from now on.
+    func raise(to ids: UsedIDs) async throws(StepError)
+    /// Skips the volume ids that a site out of reach may have given out.
+    func skipVolumeIDs() async throws(StepError)
+    /// Creates a volume with the entry's id, collection and TTL, placed by this site's rules.
+    func createVolume(_ entry: CatalogEntry) async throws(StepError)
+}
+
+/// A leader's part in a mirror: it describes the site, and owns every change of its role.
+package struct SiteKeeper: Sendable {
+    /// How far the stored time of the last sync may fall behind, in microseconds.
+    private static let commitMicros: UInt64 = 5_000_000
+
+    private let environment: any ClusterEnvironment
+    private let resources: any SiteResources
+    private let memory: SiteMemory
+
+    package init(
+        _ environment: any ClusterEnvironment, _ resources: any SiteResources, _ memory: SiteMemory
+    ) {
+        (self.environment, self.resources, self.memory) = (environment, resources, memory)
+    }
+
+    private func current() throws(StepError) -> (catalog: Catalog, now: SiteMemory.Now) {
+        try environment.withState { _, map, conditions in
+            (map.catalog, SiteMemory.Now(conditions, wallNanoseconds: resources.wallClock))
+        }
+    }
+
+    /// Takes a process's report, and describes the site with the rows that have changed after `cursor`.
+    package func describe(after cursor: ChangeCursor?, taking report: MirrorReport?)
+        async throws(StepError) -> SiteOverview
+    {
+        if let report { try await take(report) }
+        let (catalog, now) = try current()
+        let (servers, isWarmingUp) = try environment.withState { _, map, conditions in
+            (map.connectedServers, conditions.isWarmingUp)
+        }
+        let (record, latest) = (catalog.site, memory.currentReport(catalog.site, now))
+        var overview = SiteOverview()
+        overview.unixSeconds = now.wallMicros / 1_000_000
+        (overview.status, overview.isPlanned) = (memory.status(record, now), record.isPlanned)
+        if report != nil { overview.status.findings = MirrorFindings() }
+        (overview.baselineAge, overview.promotionAge) = (
+            now.age(of: record.baselineAt), now.age(of: record.promotedAt)
+        )
+        (overview.now, overview.ids) = (
+            LeaderTime(term: memory.term, time: now.monotonic), resources.usedIDs
+        )
+        (overview.servers, overview.isWarmingUp) = (
+            servers.filter { !$0.isSilent }.map(\.address), isWarmingUp
+        )
+        overview.hasUnconvertedShards = catalog.directories.values.contains {
+            $0.unconvertedVolumes.contains { !catalog.contains($0) }
+        }
+        if !catalog.isEnabled { overview.blocker = "its catalog is off: see weed status" }
+        if let old = servers.first(where: { !$0.supports(.sites) }) {
+            overview.blocker = "\(old.url) runs SeaweedFS or an earlier release: upgrade it"
+        }
+        (overview.process, overview.fence) = (latest?.process ?? 0, latest?.fence ?? 0)
+        if let cursor {
+            overview.rows = try memory.rows(after: cursor) { () throws(StepError) in
+                try current().catalog
+            }
+        }
+        return overview
+    }
+
+    private func take(_ report: MirrorReport) async throws(StepError) {
+        let (catalog, now) = try current()
+        let old = catalog.site
+        guard old.state.role != .none, memory.take(report, old, now) else { return }
+        try await resources.raise(to: report.partnerIDs)
+        let new = memory.updating(old, now)
+        guard max(new.syncedAt, old.syncedAt) - min(new.syncedAt, old.syncedAt) >= Self.commitMicros
+        else { return }
+        _ = try await commit(new, replacing: old)
+    }
+
+    package func perform(_ request: SiteRequest) async throws(StepError) {
+        // The time of the last sync may be committed in between.
+        for _ in 0..<8 {
+            let (catalog, now) = try current()
+            guard catalog.site.state == request.expected else { break }
+            guard let new = try await prepare(request, catalog, now) else { return }
+            if try await commit(new, replacing: catalog.site) { return }
+        }
+        throw StepError(.stale, "its role has changed meanwhile: try again")
+    }
+
+    /// Does what has to precede a change of the record, and returns the new record, if any.
+    private func prepare(_ request: SiteRequest, _ catalog: Catalog, _ now: SiteMemory.Now)
+        async throws(StepError) -> SiteRecord?
+    {
+        let old = catalog.site.state
+        var new = memory.updating(catalog.site, now)
+        switch (request.change, old.role) {
+        case (.join(let state, let maxLag, let isSeeded), _)
+        where state.isNewer(than: old)
+            && (old.role == .none || old.role == .standby && new.syncedAt == 0):
+            new = SiteRecord()
+            (new.state, new.maxLagSeconds) = (state, maxLag)
+            if state.role == .standby, !isSeeded {
+                try requireNoVolumes(catalog)
+                new.baselineAt = now.wallMicros
+            }
+        case (_, .none): throw StepError(.refused, "it is not part of a mirror")
+        case (.setMaxLag(let seconds), _): new.maxLagSeconds = seconds
+        case (.yield(let generation, let isPlanned), _) where generation > old.generation:
+            (new.state.generation, new.isPlanned) = (generation, isPlanned)
+            if old.role == .primary { new.state.role = .fenced }
+        case (.follow(let isResolved), .fenced):
+            new.state.role = .standby
+            if isResolved { new.baselineAt = now.wallMicros }
+        case (.promote(let generation, let isPlanned), _)
+        where old.role != .primary && generation > old.generation && generation % 2 == old.side:
+            if isPlanned, old.role == .standby,
+                memory.currentReport(catalog.site, now)?.fence != generation
+            {
+                throw StepError(.stale, "it has not caught up with the primary")
+            }
+            (new.state.role, new.state.generation, new.isPlanned) = (
+                .primary, generation, isPlanned
+            )
+            if old.role == .standby { new.promotedAt = now.wallMicros }
+        case (.detach, _):
+            (new.state.role, new.state.generation, new.isPlanned) = (
+                .none, old.nextGeneration(), false
+            )
+        case (.createVolume(let entry), _) where old.role != .fenced:
+            try await resources.raise(to: UsedIDs(volume: entry.volume))
+            try await resources.createVolume(entry)
+            return nil
+        case (.deleteVolume(let id), .standby):
+            try await delete(id)
+            return nil
+        default:
+            throw StepError(
+                .refused,
+                "its role is \(old.role) in generation \(old.generation), which rules that out")
+        }
+        try await resources.raise(to: request.partnerIDs)
+        // A switchover that is undone needs no new ids, because the partner has given out none.
+        if new.state.role.servesClients, !old.role.servesClients,
+            old.role == .standby || !new.isPlanned
+        {
+            try await jump(&new.state)
+            if !new.isPlanned { try await resources.skipVolumeIDs() }
+        }
+        return new
+    }
+
+    /// Takes over a role that a volume server knows, and that these masters have lost.
+    package func adopt(_ state: SiteState) async throws(StepError) {
+        let old = try current().catalog.site
+        guard state.isNewer(than: old.state) else { return }
+        var new = state.pair == old.state.pair ? old : SiteRecord()
+        (new.state, new.isPlanned) = (state, false)
+        if state.role.servesClients { try await jump(&new.state) }
+        _ = try await commit(new, replacing: old)
+    }
+
+    private func jump(_ state: inout SiteState) async throws(StepError) {
+        state.firstKey = state.keyAfterJump(from: resources.usedIDs.key)
+        try await resources.raise(to: UsedIDs(key: state.firstKey))
+    }
+
+    private func requireNoVolumes(_ catalog: Catalog) throws(StepError) {
+        var count = 0
+        catalog.forEachRow { if $0.stage != .deleted { count += 1 } }
+        guard count > 0 else { return }
+        throw StepError(
+            .refused, "it has \(Quantity.count(count, "volume")), and a new standby must have none")
+    }
+
+    private func delete(_ id: VolumeID) async throws(StepError) {
+        let job: Job
+        do {
+            job = try await Executor(environment).perform(
+                .delete, for: id, queueTimeout: .seconds(5))
+        } catch {
+            throw StepError(.failed, error.description)
+        }
+        if let kind = job.failure { throw StepError(kind, job.error) }
+    }
+
+    private func commit(_ new: SiteRecord, replacing old: SiteRecord) async throws(StepError)
+        -> Bool
+    {
+        guard try await environment.commit([.replaceSite(old, with: new)])[0].get() == .applied
+        else { return false }
+        if new.state != old.state {
+            environment.log(
+                .warning,
+                "this site's role in the mirror is now \(new.state.role), in generation \(new.state.generation)"
+            )
+        }
+        return true
+    }
+}

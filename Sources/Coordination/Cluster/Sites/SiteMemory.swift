@@ -1,0 +1,147 @@
+package import Allocation
+internal import Model
+package import ReplicaControl
+internal import Synchronization
+
+/// What one leader has heard from mirror processes, and so the owner of the lag.
+///
+/// A process can only name a time that this leader's clock has already passed. So a dead process,
+/// a cut link or a delayed report can raise the lag, but never lower it.
+package final class SiteMemory: Sendable {
+    /// A moment on both of the leader's clocks.
+    package struct Now: Sendable {
+        let monotonic: Duration
+        let wallMicros: UInt64
+
+        package init(_ conditions: Conditions, wallNanoseconds: UInt64) {
+            (monotonic, wallMicros) = (conditions.now, wallNanoseconds / 1000)
+        }
+
+        /// Returns the age of a stored time; one in the future shows a wrong clock, and says nothing.
+        func age(of stored: UInt64) -> Duration? {
+            stored > 0 && stored <= wallMicros ? .microseconds(wallMicros - stored) : nil
+        }
+    }
+
+    /// How long no process may report before status says so.
+    private static let silence = Duration.seconds(20)
+
+    private struct Heard {
+        var pair: UInt64 = 0
+        var report: MirrorReport?
+        var reportedAt = Duration.zero
+        var leaseEnd = Duration.zero
+        var syncedAt: Duration?
+        /// Whether `syncedAt` comes from an earlier leader, whose clock may differ.
+        var isInherited = true
+    }
+
+    let term: UInt64
+    private let heard = Mutex(Heard())
+    private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
+
+    /// Creates the memory of a term with a random id.
+    package init(term: UInt64) {
+        self.term = term
+        rows = Mutex((Catalog(), ChangeLog(id: term)))
+    }
+
+    private func withHeard<R: Sendable>(
+        _ record: SiteRecord, _ now: Now, _ body: (inout Heard) -> R
+    ) -> R {
+        heard.withLock { heard in
+            if heard.pair != record.state.pair {
+                // The stored time is from before this term, whatever the clocks say.
+                heard = Heard(
+                    pair: record.state.pair,
+                    syncedAt: now.age(of: record.syncedAt).map { min(.zero, now.monotonic - $0) })
+            }
+            return body(&heard)
+        }
+    }
+
+    /// Takes a report unless another process holds the lease; returns whether this one now does.
+    func take(_ report: MirrorReport, _ record: SiteRecord, _ now: Now) -> Bool {
+        withHeard(record, now) { heard in
+            guard heard.report?.process == report.process || heard.leaseEnd <= now.monotonic else {
+                return false
+            }
+            (heard.report, heard.reportedAt) = (report, now.monotonic)
+            guard report.pair == record.state.pair else {
+                heard.report?.fence = 0
+                return false
+            }
+            heard.leaseEnd = now.monotonic + MirrorReport.lease
+            if let synced = report.syncedAt, synced.term == term, synced.time <= now.monotonic,
+                heard.isInherited || heard.syncedAt ?? synced.time < synced.time
+            {
+                (heard.syncedAt, heard.isInherited) = (synced.time, false)
+            }
+            return true
+        }
+    }
+
+    /// Returns the last report of the process that holds the lease.
+    func currentReport(_ record: SiteRecord, _ now: Now) -> MirrorReport? {
+        withHeard(record, now) { $0.leaseEnd > now.monotonic ? $0.report : nil }
+    }
+
+    /// Returns the record with the latest time of a sync.
+    func updating(_ record: SiteRecord, _ now: Now) -> SiteRecord {
+        guard let synced = withHeard(record, now, { $0.isInherited ? nil : $0.syncedAt }) else {
+            return record
+        }
+        var record = record
+        let lag = UInt64(max(0, (now.monotonic - synced) / .microseconds(1)))
+        record.syncedAt = now.wallMicros - min(now.wallMicros, lag)
+        return record
+    }
+
+    package func status(_ record: SiteRecord, _ now: Now) -> MirrorStatus {
+        var status = MirrorStatus()
+        status.state = record.state
+        guard record.state.role != .none else { return status }
+        let heard = withHeard(record, now) { $0 }
+        status.lag = heard.syncedAt.map { max(.zero, now.monotonic - $0) }
+        (status.maxLagSeconds, status.findings) = (
+            record.maxLagSeconds, heard.report?.findings ?? .init()
+        )
+        if now.monotonic - heard.reportedAt > SiteMemory.silence {
+            status.findings.problems = [
+                .init(
+                    .noProcess,
+                    "no mirror process reaches this site: check `weed mirror run` and the link")
+            ]
+        }
+        return status
+    }
+
+    /// Returns the changed rows; `current` is read under the lock, so that rows never go back.
+    func rows(after cursor: ChangeCursor, in current: () throws(StepError) -> Catalog)
+        throws(StepError) -> ChangePage<CatalogEntry>
+    {
+        try rows.withLock { rows throws(StepError) in
+            let catalog = try current()
+            for id in catalog.changedVolumes(since: rows.catalog) { rows.log.note(id) }
+            rows.catalog = catalog
+            return rows.log.page(after: cursor) { catalog[$0].flatMap(CatalogEntry.init) }
+        }
+    }
+}
+
+extension CatalogEntry {
+    fileprivate init?(_ row: VolumeRow) {
+        guard !row.isAbandoned else { return nil }
+        let condition: Condition =
+            switch (row.stage, row.mode) {
+            case (.deleted, _): .deleted
+            case (.creating, _), (.converting, _): .unfinished
+            case (_, .single): .single
+            case (_, .epochs): .epochs
+            case (_, .compatibility): .compatibility
+            }
+        self.init(
+            volume: row.id, collection: row.collection, ttl: row.ttl, condition: condition,
+            members: row.members)
+    }
+}

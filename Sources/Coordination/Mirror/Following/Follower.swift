@@ -1,0 +1,311 @@
+internal import Model
+internal import ReplicaControl
+internal import Replication
+
+/// Makes a standby equal to its source, and finds the time up to which it is.
+///
+/// A round looks only at the volumes that have changed or are not settled.
+struct Follower {
+    /// What a round has learned from both leaders.
+    struct Round {
+        let startedAt: Duration
+        let source: TimedOverview
+        let standby: TimedOverview
+    }
+
+    /// How long a failure lasts before it is reported, and the longest pause before the next attempt.
+    private static let patience = Duration.seconds(5)
+    /// The longest pause between two comparisons of a volume with disputed or damaged files.
+    private static let longestRecheck = Duration.seconds(3600)
+
+    /// A volume that is not settled.
+    private struct Watch {
+        /// The standby has the volume's changes from before this time.
+        var syncedAt: Duration?
+        /// The standby had nothing at this time that the source's history lacked.
+        var trustedAt: Duration?
+        /// The time that the last pass has reached, if the standby turns out as predicted.
+        var reached: Duration?
+        /// The replicas that a task under way depends on, and since when one has been missing.
+        var task: (replicas: [OpenID], missingSince: Duration?)?
+        var startedAt = Duration.zero
+        var retryAt: Duration?
+        var problem: (kind: MirrorFindings.Problem.Kind, text: String, since: Duration)?
+        var comparedAt: Duration?
+        var recheck = Follower.patience
+        var deletedAt: Duration?
+        /// The number of files in a volume that only the standby has.
+        var orphans: UInt64 = 0
+
+        mutating func reach(_ time: Duration) { (syncedAt, trustedAt, problem) = (time, time, nil) }
+
+        mutating func note(_ kind: MirrorFindings.Problem.Kind, _ text: String, at time: Duration) {
+            problem = (kind, text, problem?.since ?? time)
+        }
+    }
+
+    let standbyState: SiteState
+    private let source: SiteView, standby: SiteView
+    private let throttle: Throttle
+    private let keepDeleted: Duration
+    private let tasks: VolumeTasks
+    private let lease = Lease()
+    private var progress: [VolumeID: VolumeProgress] = [:]
+    private var watched: [VolumeID: Watch] = [:]
+    /// The start of the last round that saw the whole source, which holds for unwatched volumes.
+    private var lastRound: Duration?
+    /// The source's fence, and the start of the first round in which all its servers obeyed it.
+    private var fence: (generation: UInt64, since: Duration)?
+
+    private(set) var syncedAt: Duration?
+    private(set) var findings = MirrorFindings()
+
+    init(
+        from source: SiteView, to standby: SiteView, in state: SiteState, _ throttle: Throttle,
+        keepDeleted: Duration
+    ) {
+        (self.source, self.standby, standbyState) = (source, standby, state)
+        (self.throttle, self.keepDeleted, tasks) = (
+            throttle, keepDeleted, VolumeTasks(throttle.environment)
+        )
+        for id in source.volumes.union(standby.volumes) { watched[id] = Watch() }
+    }
+
+    /// The generation of the source's fence, if the standby has all that the source will ever have.
+    var passedFence: UInt64 {
+        guard let fence, let syncedAt, syncedAt >= fence.since, findings.damagedFiles == 0,
+            watched.isEmpty
+        else { return 0 }
+        return fence.generation
+    }
+
+    func stop() { tasks.cancelAll() }
+
+    mutating func take(_ round: Round) {
+        lease.renew(askedAt: round.startedAt)
+        for id in source.takeChanged().union(standby.takeChanged()) where watched[id] == nil {
+            watched[id] = Watch(syncedAt: lastRound, trustedAt: lastRound)
+        }
+        let gap = source.gap
+        if gap == nil { lastRound = round.startedAt }
+        if round.source.state.role != .fenced || gap != nil {
+            fence = nil
+        } else if fence?.generation != round.source.state.generation {
+            fence = (round.source.state.generation, round.startedAt)
+        }
+        // The volume that has waited longest gets the first free task.
+        let order = watched.map { (since: $0.value.startedAt, id: $0.key) }.sorted { $0 < $1 }
+        let before = exchange(&watched, with: [:])
+        for (_, id) in order {
+            guard var watch = before[id] else { continue }
+            if !collect(id, &watch, round) || !settle(id, &watch, round) { watched[id] = watch }
+        }
+        summarize(round, gap: gap)
+    }
+
+    /// Takes the result of the volume's task; returns `false` while there is a task without one.
+    private mutating func collect(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
+        guard let task = watch.task else { return true }
+        let now = round.startedAt
+        guard let result = tasks.takeResult(of: id, before: now) else {
+            // A call to a server that has vanished would otherwise last until its long timeout.
+            let present = [source, standby].flatMap { view -> [OpenID] in
+                guard case .open(_, let all) = view.holding(of: id, ignoringCopies: true) else {
+                    return []
+                }
+                return all.map(\.entry.openID)
+            }
+            watch.task?.missingSince =
+                task.replicas.allSatisfy(present.contains) ? nil : task.missingSince ?? now
+            if let since = watch.task?.missingSince, now - since > Self.patience {
+                tasks.cancel(id)
+            }
+            if now - watch.startedAt > Self.patience * 12 { watch.problem = nil }
+            return false
+        }
+        watch.task = nil
+        switch result {
+        case .success(.changedCatalog): watch.problem = nil
+        case .success(.counted(let files)):
+            (watch.orphans, watch.comparedAt, watch.problem) = (files, now, nil)
+        case .success(.followed(let new, let time)):
+            (progress[id], watch.reached, watch.problem) = (new, time, nil)
+        case .failure(let error):
+            let isFull = error.kind == .refused
+            let text =
+                "volume \(id) is not copied: \(error)"
+                + (isFull ? "; add disks or servers to \(standby.site.name)" : "")
+            watch.note(
+                isFull ? .noRoom : error.kind == .unreachable ? .unreachable : .unavailable, text,
+                at: now)
+            watch.retryAt = now + min(Self.patience, (now - (watch.problem?.since ?? now)) / 2)
+        }
+        return true
+    }
+
+    /// Starts what the volume needs, and returns whether it needs no more watching.
+    private mutating func settle(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
+        let (now, deletedAt) = (round.startedAt, exchange(&watch.deletedAt, with: nil))
+        let orphans = exchange(&watch.orphans, with: 0)
+        switch (source.holding(of: id), standby.holding(of: id)) {
+        case (.unavailable(_, let reason), _):
+            watch.note(.unavailable, "volume \(id) on \(source.site.name) \(reason)", at: now)
+            watch.orphans = orphans
+        case (.deleted(let row), .open(let own, _)) where row.matches(own),
+            (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
+            (progress[id], watch.deletedAt, watch.syncedAt) = (nil, deletedAt ?? now, now)
+            if round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted {
+                request(.deleteVolume(id), id, &watch, round)
+            }
+        case (_, .unavailable(_, let reason)):
+            watch.note(.unavailable, "volume \(id) on \(standby.site.name) \(reason)", at: now)
+            watch.orphans = orphans
+        case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
+            return follow(id, from: sources, to: targets, &watch, round)
+        case (_, .open(let own, let targets)):
+            progress[id] = nil
+            watch.orphans = own.ttl.isNone ? targets.map(\.digest.files).max() ?? 0 : orphans
+            if watch.orphans == 0
+                || !own.ttl.isNone && now >= (watch.comparedAt ?? now) + Self.patience * 12
+            {
+                dropIfEmpty(targets[0], &watch, round)
+            }
+        case (.open(let row, let sources), _) where sources[0].digest.files > 0:
+            (progress[id], watch.trustedAt) = (nil, now)
+            request(.createVolume(row), id, &watch, round)
+        default:
+            progress[id] = nil
+            return true
+        }
+        return false
+    }
+
+    private mutating func follow(
+        _ id: VolumeID, from sources: [SiteReplica], to targets: [SiteReplica],
+        _ watch: inout Watch, _ round: Round
+    ) -> Bool {
+        let now = round.startedAt
+        // A reconfiguration may still take back a copy that has reached only some members.
+        guard targets.allSatisfy({ $0.entry.phase == .active || $0.entry.phase == .single }) else {
+            watch.note(
+                .unavailable,
+                "volume \(id) on \(standby.site.name) takes no changes: see `weed status`", at: now)
+            return false
+        }
+        var known = progress[id] ?? VolumeProgress()
+        if let time = watch.reached.take(), known.predicts(targets), known.remainder.disputed == 0 {
+            watch.reach(time)
+        }
+        if targets.allSatisfy({ $0.digest.files == 0 }) { watch.trustedAt = now }
+        let source = known.source(among: sources)
+        let (need, remainder) = (known.need(source, targets), known.remainder)
+        progress[id] = known
+        let isClean = remainder.disputed == 0 && remainder.damaged == 0
+        if isClean || remainder.isOutdated { watch.recheck = Self.patience }
+        if case .nothing = need {
+            if remainder.disputed == 0 { watch.reach(now) } else { watch.problem = nil }
+            if isClean { return true }
+        }
+        func start(from cursor: SourceCursor?) -> Bool {
+            let pass = VolumePass(
+                FileCopier(
+                    stream: RecordStream(source, throttle), target: targets[0],
+                    generation: standbyState.generation),
+                from: cursor, remainder: remainder,
+                trustedAt: later(watch.trustedAt, round.standby.trustedAt(with: round.source)),
+                lease: lease)
+            return self.start(
+                id, &watch, round, using: [source, targets[0]], isHeavy: cursor == nil
+            ) { () throws(StepError) in
+                var pass = pass
+                try await pass.run()
+                return .followed(VolumeProgress(after: pass, on: targets), upTo: now)
+            }
+        }
+        var isDue = !isClean && watch.comparedAt.map { now >= $0 + watch.recheck } ?? true
+        if case .comparison = need { isDue = true }
+        if isDue, start(from: nil) {
+            (watch.comparedAt, watch.recheck) = (now, min(Self.longestRecheck, watch.recheck * 2))
+        } else if case .changes(let cursor) = need {
+            _ = start(from: cursor)
+        }
+        return false
+    }
+
+    /// Deletes a volume that the source does not have, unless it has files that have not expired.
+    private func dropIfEmpty(_ target: SiteReplica, _ watch: inout Watch, _ round: Round) {
+        // An expired volume leaves no row, so it must be judged by the clock that has ended it.
+        let second =
+            round.source.overview.unixSeconds + UInt64(Verdict.tolerance.components.seconds)
+        let (id, environment, state) = (target.entry.volume, throttle.environment, standbyState)
+        _ = start(id, &watch, round, using: [target], isHeavy: true) { () throws(StepError) in
+            var files: UInt64 = 0
+            try await target.forEachDifference(from: nil) { rows throws(StepError) in
+                let states = try await KeyStates(rows.map(\.key), on: target, environment)
+                files += UInt64(
+                    rows.compactMap { states[$0.key] }.count {
+                        !$0.isDeleted && !$0.hasExpired(at: second)
+                    })
+            }
+            if files == 0 {
+                try await target.site.change(SiteRequest(.deleteVolume(id), expecting: state))
+            }
+            return .counted(files)
+        }
+    }
+
+    private func request(
+        _ change: SiteRequest.Change, _ id: VolumeID, _ watch: inout Watch, _ round: Round
+    ) {
+        let (site, request) = (standby.site, SiteRequest(change, expecting: standbyState))
+        _ = start(id, &watch, round, using: [], isHeavy: true) { () throws(StepError) in
+            try await site.change(request)
+            return .changedCatalog
+        }
+    }
+
+    private func start(
+        _ id: VolumeID, _ watch: inout Watch, _ round: Round, using replicas: [SiteReplica],
+        isHeavy: Bool,
+        _ work: @escaping @Sendable () async throws(StepError) -> VolumeTasks.Outcome
+    ) -> Bool {
+        guard watch.retryAt ?? round.startedAt <= round.startedAt,
+            tasks.start(id, isHeavy: isHeavy, work)
+        else { return false }
+        (watch.task, watch.startedAt) = ((replicas.map(\.entry.openID), nil), round.startedAt)
+        return true
+    }
+
+    private mutating func summarize(_ round: Round, gap: String?) {
+        var (found, synced) = (MirrorFindings(), lastRound)
+        if let gap { found.problems.append(.init(.unavailable, "\(source.site.name): \(gap)")) }
+        found.problems += (source.serverFailures + standby.serverFailures).prefix(
+            MirrorFindings.problemLimit / 2
+        ).map {
+            .init(
+                .unreachable,
+                "\($0); the mirror process must reach the gRPC port of every volume server")
+        }
+        for id in watched.keys.sorted() {
+            guard let watch = watched[id] else { continue }
+            func list(in volumes: inout [VolumeID], if isDue: Bool) {
+                if isDue, volumes.count < MirrorFindings.volumeLimit { volumes.append(id) }
+            }
+            synced = synced.flatMap { all in watch.syncedAt.map { min(all, $0) } }
+            let remainder = progress[id]?.remainder ?? Remainder()
+            if watch.syncedAt != round.startedAt { found.pendingCount += 1 }
+            found.disputedFiles += remainder.disputed + watch.orphans
+            found.damagedFiles += remainder.damaged
+            list(in: &found.pendingVolumes, if: watch.syncedAt != round.startedAt)
+            list(in: &found.deletedVolumes, if: watch.deletedAt != nil)
+            list(in: &found.disputedVolumes, if: remainder.disputed + watch.orphans > 0)
+            list(in: &found.damagedVolumes, if: remainder.damaged > 0)
+            if let problem = watch.problem, round.startedAt - problem.since >= Self.patience / 2,
+                found.problems.count < MirrorFindings.problemLimit
+            {
+                found.problems.append(.init(problem.kind, problem.text))
+            }
+        }
+        (findings, syncedAt) = (found, synced)
+    }
+}

@@ -1,0 +1,116 @@
+internal import Model
+internal import ReplicaControl
+internal import Replication
+
+/// A place in a source up to which the standby has its changes.
+struct SourceCursor: Sendable, Equatable {
+    var openID: OpenID
+    var position: DataPosition
+
+    init(endOf source: SiteReplica) { (openID, position) = (source.entry.openID, source.entry.end) }
+
+    func isValid(for source: SiteReplica) -> Bool {
+        openID == source.entry.openID && position.file == source.entry.end.file
+    }
+}
+
+/// The files in which a volume stays different, although its changes have been followed.
+struct Remainder: Sendable {
+    var disputed: UInt64 = 0, damaged: UInt64 = 0
+    var hasExpired = false
+    /// The first of the disputed and damaged keys.
+    private(set) var sample: Set<NeedleKey> = []
+    /// Whether one of them has changed since, so that the counts may be too high.
+    var isOutdated = false
+
+    var isEmpty: Bool { disputed == 0 && damaged == 0 && !hasExpired }
+
+    mutating func note(_ keys: [NeedleKey], as count: WritableKeyPath<Remainder, UInt64>) {
+        guard !keys.isEmpty else { return }
+        self[keyPath: count] = max(
+            1, self[keyPath: count] + UInt64(keys.count { !sample.contains($0) }))
+        sample.formUnion(keys.prefix(max(0, 256 - sample.count)))
+    }
+}
+
+/// Brings one volume of the standby up to the source's state at the start of a round.
+struct VolumePass: Sendable {
+    private var copier: FileCopier
+    private let trustedAt: Duration?
+    private let lease: Lease
+    /// Where to go on from; without a cursor, the pass compares the replicas.
+    private(set) var cursor: SourceCursor?
+    private(set) var remainder: Remainder
+    private(set) var delta = ReplicaDigest()
+    private var missed = 0
+
+    init(
+        _ copier: FileCopier, from cursor: SourceCursor?, remainder: Remainder,
+        trustedAt: Duration?, lease: Lease
+    ) {
+        (self.copier, self.cursor, self.remainder) = (copier, cursor, remainder)
+        (self.trustedAt, self.lease) = (trustedAt, lease)
+    }
+
+    private var source: SiteReplica { copier.stream.source }
+    private var environment: any MirrorEnvironment { copier.stream.throttle.environment }
+
+    mutating func run() async throws(StepError) {
+        while let position = cursor?.position, position.offset < source.entry.end.offset {
+            let reply = try await source.read(.changes(after: position))
+            guard let end = reply.end, end.offset > position.offset else {
+                cursor = nil
+                break
+            }
+            if reply.keys.contains(where: { remainder.sample.contains($0.key) }) {
+                remainder.isOutdated = true
+            }
+            copier.stream.bytesPerFile =
+                (end.offset - position.offset) / UInt64(max(1, reply.keys.count))
+            try await follow(reply.keys.map { ($0.key, $0.content) })
+            cursor?.position = end
+        }
+        if cursor == nil {
+            (cursor, remainder) = (SourceCursor(endOf: source), Remainder())
+            try await source.forEachDifference(from: copier.target) { rows throws(StepError) in
+                try await follow(rows.map { ($0.key, $0.own?.content) })
+            }
+        }
+        guard missed == 0 else {
+            throw StepError(.stale, "\(Quantity.count(missed, "file")) changed during the copy")
+        }
+    }
+
+    /// Copies the keys whose fingerprint on the source, as last seen, is not the standby's.
+    private mutating func follow(_ hints: [(key: NeedleKey, content: UInt64?)])
+        async throws(StepError)
+    {
+        let standby = try await KeyStates(hints.map(\.key), on: copier.target, environment)
+        // Another process may have copied newer files from another source by now.
+        guard lease.isHeld(at: environment.now) else {
+            throw StepError(.stale, "the masters have not answered for too long")
+        }
+        let differing = hints.filter {
+            standby[$0.key]?.content != $0.content || standby[$0.key]?.isDamaged == true
+        }.map(\.key)
+        let contested = differing.filter { standby[$0]?.content != nil }
+        var (wanted, deleted, disputed) = (
+            differing.filter { standby[$0]?.content == nil }, [NeedleKey](), [NeedleKey]()
+        )
+        let primary = try await KeyStates(contested, on: source, environment)
+        for key in contested {
+            switch Verdict(key, standby: standby, primary: primary, trustedAt: trustedAt) {
+            case .equal: break
+            case .expired: remainder.hasExpired = true
+            case .disputed: disputed.append(key)
+            case .replace:
+                if primary[key]?.content == nil { deleted.append(key) } else { wanted.append(key) }
+            }
+        }
+        let outcome = try await copier.copy(wanted, deleting: deleted, over: standby)
+        remainder.note(disputed, as: \.disputed)
+        remainder.note(outcome.damaged, as: \.damaged)
+        if outcome.hasAbsent { remainder.hasExpired = true }
+        (delta, missed) = (delta.adding(outcome.delta), missed + outcome.missed)
+    }
+}

@@ -1,0 +1,165 @@
+package import Model
+package import ReplicaControl
+
+/// Settles what only a standby or an old primary has, so that it can follow the primary again.
+package struct Resolver {
+    package struct Options: Sendable {
+        /// Whether the site's own files go to the primary or are saved, instead of being discarded.
+        package var keeps: Bool
+        /// The volumes to resolve; all, if there are none.
+        package var volumes: [VolumeID] = []
+        package var isDryRun = false
+
+        package init(keeps: Bool) { self.keeps = keeps }
+    }
+
+    package struct Summary: Sendable {
+        /// The volumes that were not resolved, or whose discarded files could not be listed.
+        package var failures: [(volume: VolumeID, reason: String)] = []
+        /// The volumes that the site gives up, because the primary does not have them.
+        package var dropped: [VolumeID] = []
+        package var wasFenced = false
+        package var staysFenced = false
+    }
+
+    private let views: [SiteView]
+    private let options: Options
+    private let output: any ResolutionOutput
+    private let environment: any MirrorEnvironment
+    private let throttle: Throttle
+    private var sites: [TimedOverview] = []
+    private var created: Set<VolumeID> = []
+
+    package init(
+        _ site: any SiteAccess, primary: any SiteAccess, _ options: Options,
+        output: any ResolutionOutput, _ environment: any MirrorEnvironment
+    ) {
+        views = [SiteView(site, environment), SiteView(primary, environment)]
+        (self.options, self.output, self.environment) = (options, output, environment)
+        throttle = Throttle(bytesPerSecond: 0, environment)
+    }
+
+    private var isFenced: Bool { sites[0].state.role != .standby }
+
+    package mutating func run() async throws(StepError) -> Summary {
+        for view in views { _ = try await view.site.describe() }
+        try await environment.retrying(for: SiteRoles.patience) { () throws(StepError) in
+            try await refresh()
+        }
+        let known = views[0].volumes
+        if let unknown = options.volumes.first(where: { !known.contains($0) }) {
+            throw StepError(.refused, "\(views[0].site.name) has no volume \(unknown)")
+        }
+        guard !isFenced || options.keeps || options.volumes.isEmpty else {
+            throw StepError(
+                .refused,
+                "a fenced site discards all or nothing: keep the volumes that you want first, and then name none"
+            )
+        }
+        var summary = Summary(wasFenced: isFenced)
+        for id in options.volumes.isEmpty ? known.sorted() : options.volumes {
+            var isStale = environment.now - sites[0].askedAt > .seconds(2)
+            do {
+                // A dead server must not cost the whole wait for each of its volumes.
+                let isDropped = try await environment.retrying(
+                    for: summary.failures.count < 2 ? SiteRoles.patience : .zero
+                ) { () throws(StepError) in
+                    if exchange(&isStale, with: true) { try await refresh() }
+                    return try await resolve(id)
+                }
+                if isDropped { summary.dropped.append(id) }
+            } catch {
+                guard error.kind != .cancelled, error.kind != .unreachable else { throw error }
+                summary.failures.append((id, error.description))
+            }
+        }
+        summary.staysFenced =
+            isFenced && options.keeps && !(options.volumes.isEmpty && summary.failures.isEmpty)
+        if !options.isDryRun, !summary.staysFenced { try await finish(dropping: summary.dropped) }
+        return summary
+    }
+
+    /// Reads both sites again; their roles must stay those of the first time.
+    private mutating func refresh() async throws(StepError) {
+        let results = await views.inParallel { view throws(StepError) in try await view.describe() }
+        let (new, names) = ([try results[0].get(), try results[1].get()], views.map(\.site.name))
+        guard sites.isEmpty || sites.map(\.state) == new.map(\.state) else {
+            throw StepError(
+                .cancelled, "the roles have changed meanwhile: see `weed mirror status`")
+        }
+        let pairing = Pairing(new.map(\.overview), names: names)
+        if case .unrelated(let reason) = pairing { throw StepError(.refused, reason) }
+        guard new[1].state.role == .primary, new[1].state.generation >= new[0].state.generation
+        else {
+            throw StepError(
+                .refused,
+                "\(names[1]) is not the current primary: "
+                    + (new[0].state.role == .primary
+                        ? "swap -master and -peer" : "run `weed mirror promote` first"))
+        }
+        if case .step(0, let change) = pairing, !options.isDryRun {
+            try await views[0].site.change(SiteRequest(change, expecting: new[0].state))
+            throw StepError(.stale, "\(names[0]) is changing its role")
+        }
+        _ = await views.inParallel { await $0.pollServers() }
+        for view in views {
+            if let gap = view.gap { throw StepError(.failed, "\(view.site.name): \(gap)") }
+        }
+        sites = new
+    }
+
+    private var history: VolumeResolver.History {
+        let (own, primary) = (sites[0], sites[1])
+        let synced = own.syncedAt(with: primary)
+        return VolumeResolver.History(
+            trustedAt: own.trustedAt(with: primary),
+            ownSince: later(
+                synced.map { $0 - Verdict.tolerance }, own.time(ofAge: own.overview.promotionAge)),
+            primarySince: later(synced, primary.time(ofAge: primary.overview.promotionAge)))
+    }
+
+    /// Resolves a volume, and returns whether the site has to drop it.
+    private mutating func resolve(_ id: VolumeID) async throws(StepError) -> Bool {
+        let mine = views[0].holding(of: id, ignoringCopies: !isFenced)
+        if case .unavailable(_, let reason) = mine {
+            throw StepError(.failed, "on \(views[0].site.name), it \(reason)")
+        }
+        guard case .open(let row, let replicas) = mine else { return false }
+        var (primary, canCopy, isWhole) = (SiteReplica?.none, true, true)
+        switch views[1].holding(of: id, ignoringCopies: true) {
+        case .unavailable(_, let reason):
+            throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
+        case .open(let other, let all) where other.matches(row):
+            guard all.contains(where: { $0.digest != replicas[0].digest }) else { return false }
+            (primary, isWhole) = (all[0], created.contains(id))
+        case .open: canCopy = false
+        case .deleted(let other) where isFenced && other.matches(row):
+            (canCopy, isWhole) = (false, false)
+        case .missing, .deleted:
+            guard replicas[0].digest.files > 0 else { return false }
+            guard options.keeps, !options.isDryRun else { break }
+            created.insert(id)
+            try await views[1].site.change(
+                SiteRequest(.createVolume(row), expecting: sites[1].state))
+            throw StepError(.stale, "it was only created on the primary: run the command again")
+        }
+        try await VolumeResolver(
+            own: replicas[0], primary: primary, canCopy: canCopy, isWhole: isWhole,
+            history: history, isFenced: isFenced,
+            generation: sites[1].state.generation, options: options, output: output,
+            throttle: throttle
+        ).run()
+        return primary == nil && isWhole && !(options.keeps && canCopy)
+    }
+
+    private func finish(dropping volumes: [VolumeID]) async throws(StepError) {
+        var state = sites[0].state
+        if isFenced {
+            try await views[0].site.change(SiteRequest(.follow(isResolved: true), expecting: state))
+            state.role = .standby
+        }
+        for id in volumes {
+            try await views[0].site.change(SiteRequest(.deleteVolume(id), expecting: state))
+        }
+    }
+}

@@ -1,0 +1,156 @@
+package import Model
+package import ReplicaControl
+internal import Replication
+
+/// What `weed mirror resolve` does with one key.
+package enum Resolution: Sendable, CaseIterable {
+    /// The site's file goes to the primary.
+    case copied
+    /// The site's delete goes to the primary.
+    case deleted
+    /// The primary's state wins, and the site's file is saved.
+    case saved
+    /// The site's file is given up.
+    case discarded
+    /// The site's delete is given up.
+    case revived
+}
+
+/// Receives the files that lose in a resolution, and an account of it; calls do not overlap.
+package protocol ResolutionOutput: Sendable {
+    /// Saves a record, or the piece at `offset` of a larger one.
+    func save(
+        _ piece: PeerReadReply.Piece, at offset: UInt64, of volume: VolumeID, isFromPrimary: Bool)
+        throws(StepError)
+    /// Makes the saved files durable.
+    func sync() throws(StepError)
+    func note(_ resolution: Resolution, of file: FileID)
+}
+
+/// Settles the differences of one volume between a standby or fenced site and the primary.
+struct VolumeResolver {
+    /// When the sites stopped being equal; an unknown time is infinitely long ago.
+    struct History {
+        var trustedAt: Duration?
+        /// Later records on a fenced site may not have been copied.
+        var ownSince: Duration?
+        /// Later records on the primary come from its own clients.
+        var primarySince: Duration?
+    }
+
+    let own: SiteReplica
+    /// The primary's replica, if it has the same volume.
+    let primary: SiteReplica?
+    /// Whether the primary has the volume, or would be given it.
+    let canCopy: Bool
+    /// Whether all files count as the site's own, because the primary knew nothing of the volume.
+    let isWhole: Bool
+    let history: History
+    let isFenced: Bool
+    let generation: UInt64
+    let options: Resolver.Options
+    let output: any ResolutionOutput
+    let throttle: Throttle
+
+    func run() async throws(StepError) {
+        var total = FileCopier.Outcome()
+        try await own.forEachDifference(from: primary) { rows throws(StepError) in
+            total.add(try await resolve(rows.map(\.key)))
+            total.applied = []
+        }
+        guard total.missed == 0 else { throw StepError(.stale, "its files keep changing") }
+        guard total.damaged.isEmpty else {
+            throw StepError(
+                .refused,
+                "\(Quantity.count(total.damaged.count, "file")) cannot be read: see `weed volume verify`"
+            )
+        }
+    }
+
+    private func decide(_ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates) -> Resolution? {
+        let (file, other) = (mine.file(key), theirs.file(key))
+        guard let state = mine[key], file?.content != other?.content else { return nil }
+        func isAfter(_ time: Duration?, _ limit: Duration?) -> Bool {
+            time.flatMap { time in limit.map { time > $0 } } ?? true
+        }
+        let isDisputed =
+            file != nil
+            && Verdict(key, standby: mine, primary: theirs, trustedAt: history.trustedAt)
+                == .disputed
+        let wins: Bool
+        if !isFenced {
+            guard isDisputed else { return nil }
+            wins = other == nil || other?.cookie == state.cookie
+        } else if isWhole || isAfter(mine.time(of: state), history.ownSince) {
+            wins =
+                !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
+        } else {
+            // The file was copied long ago, so the primary has either changed it or lost it.
+            guard isDisputed, primary != nil else { return nil }
+            wins = false
+        }
+        if options.keeps, wins, canCopy { return file == nil ? .deleted : .copied }
+        return file == nil ? .revived : options.keeps ? .saved : .discarded
+    }
+
+    private func resolve(_ keys: [NeedleKey]) async throws(StepError) -> FileCopier.Outcome {
+        let mine = try await KeyStates(keys, on: own, throttle.environment)
+        let theirs = try await KeyStates(
+            keys.filter { mine[$0] != nil }, on: primary, throttle.environment)
+        let plan = keys.compactMap { key in
+            decide(key, mine, theirs).map { (key: key, resolution: $0) }
+        }
+        func chosen(_ kinds: Resolution...) -> [NeedleKey] {
+            plan.filter { kinds.contains($0.resolution) }.map(\.key)
+        }
+        var (outcome, undone) = (FileCopier.Outcome(), Set<NeedleKey>())
+        if !options.isDryRun {
+            let unreadable = try await save(chosen(.saved), from: own, isPrimary: false)
+            (outcome.damaged, undone) = (unreadable, Set(unreadable))
+            if let primary {
+                let given = chosen(.copied, .deleted)
+                _ = try await save(
+                    given.filter { theirs.file($0) != nil }, from: primary, isPrimary: true)
+                outcome.add(
+                    try await copier(from: own, to: primary).copy(
+                        chosen(.copied), deleting: chosen(.deleted), over: theirs))
+                // The mirror process overwrites a fenced site later, but never a disputed file.
+                let taken =
+                    isFenced ? [] : chosen(.saved, .discarded).filter { !undone.contains($0) }
+                outcome.add(try await copier(from: primary, to: own).copy(taken, over: mine))
+                undone.formUnion(Set(given + taken).subtracting(outcome.applied))
+            }
+        }
+        for (key, resolution) in plan where !undone.contains(key) {
+            output.note(
+                resolution,
+                of: FileID(
+                    volume: own.entry.volume, key: key,
+                    cookie: (mine.file(key) ?? theirs[key])?.cookie ?? 0))
+        }
+        return outcome
+    }
+
+    private func copier(from source: SiteReplica, to target: SiteReplica) -> FileCopier {
+        FileCopier(stream: RecordStream(source, throttle), target: target, generation: generation)
+    }
+
+    /// Saves files durably, and returns the keys of those that cannot be read.
+    private func save(_ keys: [NeedleKey], from replica: SiteReplica, isPrimary: Bool)
+        async throws(StepError) -> [NeedleKey]
+    {
+        guard !keys.isEmpty else { return [] }
+        var damaged: [NeedleKey] = []
+        let replaced = try await RecordStream(replica, throttle).deliver(keys) {
+            pieces, offset throws(StepError) in
+            damaged += pieces.filter { $0.condition == .damaged }.map(\.key)
+            for piece in pieces where piece.condition == .present {
+                try output.save(
+                    piece, at: offset, of: replica.entry.volume, isFromPrimary: isPrimary)
+            }
+        }
+        guard replaced == 0 else { throw StepError(.stale, "a file changed while it was saved") }
+        try output.sync()
+        return damaged
+    }
+}

@@ -1,0 +1,58 @@
+internal import Model
+internal import ReplicaControl
+
+/// What the roles of two sites require; the numbers are indexes into the list of both.
+enum Pairing {
+    /// Nothing may be copied between these clusters.
+    case unrelated(String)
+    /// A site has yet to learn of its partner's promotion.
+    case step(Int, SiteRequest.Change)
+    case copying(from: Int)
+    /// The sites need an operator.
+    case waiting(String)
+
+    init(_ sites: [SiteOverview], names: [String]) {
+        let states = sites.map(\.state)
+        guard states[0].isPartner(of: states[1]) else {
+            let single = states.firstIndex { $0.role == .none }.map {
+                "\(names[$0]) is not part of a mirror"
+            }
+            self = .unrelated(
+                (single ?? "\(names[0]) and \(names[1]) are not the two sites of one mirror")
+                    + ": check -master and -peer, and see `weed help mirror` for follow, detach and promote -force"
+            )
+            return
+        }
+        guard
+            let primary = [0, 1].filter({ states[$0].role == .primary }).max(by: {
+                states[$0].generation < states[$1].generation
+            })
+        else {
+            let fenced = [0, 1].first {
+                states[$0].role == .fenced && states[1 - $0].role == .standby
+                    && states[$0].generation > states[1 - $0].generation
+            }
+            self =
+                fenced.map(Pairing.copying)
+                ?? .waiting("neither site is the primary: run `weed mirror promote` on one")
+            return
+        }
+        let other = 1 - primary
+        if states[other].generation < states[primary].generation {
+            self = .step(other, .yield(states[primary].generation, isPlanned: false))
+        } else if states[other].generation > states[primary].generation {
+            self = .unrelated(
+                "\(names[primary]) has gone back to a time before the last promotion: "
+                    + "run `weed mirror promote -master=\(names[other].shellWord) -force`")
+        } else if states[other].role == .standby {
+            self = .copying(from: primary)
+        } else if sites.allSatisfy(\.isPlanned) {
+            self = .step(other, .follow(isResolved: false))
+        } else {
+            self = .waiting(
+                "\(names[other]) may have changes that were never copied: run `weed mirror resolve "
+                    + "-master=\(names[other].shellWord) -peer=\(names[primary].shellWord) -keep -dir=<directory>`"
+            )
+        }
+    }
+}

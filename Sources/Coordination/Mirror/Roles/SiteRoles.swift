@@ -1,0 +1,117 @@
+internal import Model
+package import ReplicaControl
+
+/// The changes of role that an operator makes on one site.
+///
+/// Each reads the roles first and continues from there, so an interrupted one can be repeated.
+package struct SiteRoles: Sendable {
+    /// How long a command waits for an election, or for servers to learn a role.
+    static let patience = Duration.seconds(15)
+
+    let site: any SiteAccess
+    let environment: any MirrorEnvironment
+
+    package init(_ site: any SiteAccess, _ environment: any MirrorEnvironment) {
+        (self.site, self.environment) = (site, environment)
+    }
+
+    /// Makes the site the standby of `peer`, and returns its overview from before.
+    package func follow(
+        _ peer: any SiteAccess, maxLag: UInt64, isSeeded: Bool, isDryRun: Bool = false
+    ) async throws(StepError) -> SiteOverview {
+        _ = try await [site.describe(), peer.describe()]
+        return try await environment.retrying(for: Self.patience) { () throws(StepError) in
+            let own = try await site.describe(after: ChangeCursor(), reporting: nil)
+            let other = try await peer.describe()
+            guard own.now.term != other.now.term else {
+                throw StepError(.refused, "-master and -peer name the same cluster")
+            }
+            let changes =
+                own.state.isPartner(of: other.state) && own.state.role == .standby
+                ? [.setMaxLag(maxLag), .setMaxLag(maxLag)]
+                : try joins(own, other, peer, maxLag: maxLag, isSeeded: isSeeded)
+            if isDryRun { return own }
+            // The standby goes first, so that its refusal leaves the primary as it was.
+            try await site.change(
+                SiteRequest(changes[0], expecting: own.state, partnerIDs: other.ids))
+            try await peer.change(
+                SiteRequest(changes[1], expecting: other.state, partnerIDs: own.ids))
+            await awaitServers()
+            return own
+        }
+    }
+
+    private func joins(
+        _ own: SiteOverview, _ other: SiteOverview, _ peer: any SiteAccess, maxLag: UInt64,
+        isSeeded: Bool
+    ) throws(StepError) -> [SiteRequest.Change] {
+        let isUnfinished = own.state.role == .standby && own.status.lag == nil
+        for (name, overview, isFree) in [(site.name, own, isUnfinished), (peer.name, other, false)]
+        {
+            guard overview.state.role == .none || isFree else {
+                throw StepError(
+                    .refused,
+                    "\(name) is already part of a mirror, as \(overview.state.role): "
+                        + "see `weed help mirror` for promote, resolve and detach"
+                )
+            }
+            guard !overview.isWarmingUp else {
+                throw StepError(.failed, "\(name): its new leader waits for the volume servers")
+            }
+            guard overview.blocker.isEmpty else {
+                throw StepError(.refused, "\(name) cannot be part of a mirror: \(overview.blocker)")
+            }
+        }
+        guard isSeeded || own.rows.entries.allSatisfy({ $0.condition == .deleted }) else {
+            throw StepError(
+                .refused,
+                "\(site.name) has volumes, and a new standby must have none: "
+                    + "check that -master and -peer are not swapped, "
+                    + "or pass -seeded if it holds a backup of the primary")
+        }
+        var (standby, primary) = (own.state, other.state)
+        (primary.pair, primary.role) = (environment.random() | 1, .primary)
+        primary.generation = primary.nextGeneration(after: standby.generation)
+        (standby.pair, standby.side, standby.role, standby.generation) = (
+            primary.pair, 1 - primary.side, .standby, primary.generation
+        )
+        return [standby, primary].map { .join($0, maxLag: maxLag, isSeeded: isSeeded) }
+    }
+
+    /// Makes the site the primary without asking its partner.
+    package func force() async throws(StepError) {
+        try await reach(.primary) { .promote($0.nextGeneration(), isPlanned: false) }
+    }
+
+    /// Makes the site an independent cluster.
+    package func detach() async throws(StepError) { try await reach(.none) { _ in .detach } }
+
+    private func reach(_ role: SiteState.Role, by change: (SiteState) -> SiteRequest.Change)
+        async throws(StepError)
+    {
+        try await environment.retrying(for: Self.patience) { () throws(StepError) in
+            let state = try await site.describe().state
+            if state.role != role {
+                try await site.change(SiteRequest(change(state), expecting: state))
+            }
+        }
+        await awaitServers()
+    }
+
+    /// Waits until the volume servers obey the site's role, so that clients find it in effect.
+    func awaitServers() async {
+        guard let overview = try? await site.describe() else { return }
+        let end = environment.now + Self.patience
+        _ = await overview.servers.inParallel { server throws(StepError) in
+            while try await overview.state.isNewer(
+                than: site.listChanges(on: server, after: nil).site)
+            {
+                guard environment.now < end else {
+                    return environment.log(
+                        "\(server) has not confirmed the new role", isWarning: true)
+                }
+                try await environment.sleep(for: .milliseconds(50))
+            }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+package import Model
+package import ReplicaControl
+
+/// The calls with which a mirror reaches one site; each has a timeout.
+package protocol SiteAccess: Sendable {
+    /// The site's masters, as the operator has written them.
+    var name: String { get }
+    func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
+        async throws(StepError) -> SiteOverview
+    func change(_ request: SiteRequest) async throws(StepError)
+    func listChanges(on server: PeerAddress, after cursor: ChangeCursor?) async throws(StepError)
+        -> ServerChanges
+    func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply
+    func copy(_ request: CopyRequest, to server: PeerAddress) async throws(StepError)
+        -> [CopyRequest.Outcome]
+}
+
+extension SiteAccess {
+    package func describe() async throws(StepError) -> SiteOverview {
+        try await describe(after: nil, reporting: nil)
+    }
+}
+
+/// The time, tasks and log of a mirror, which the simulator replaces.
+package protocol MirrorEnvironment: Sendable {
+    /// The monotonic time; all times in this module are on this clock.
+    var now: Duration { get }
+    func sleep(for duration: Duration) async throws(StepError)
+    func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never>
+    func random() -> UInt64
+    func log(_ message: String, isWarning: Bool)
+}
+
+extension MirrorEnvironment {
+    /// Repeats `body` after the failures that `isPassing` accepts, for `patience` from the first one.
+    func retrying<R>(
+        for patience: Duration, if isPassing: (StepError) -> Bool = { $0.kind != .refused },
+        _ body: () async throws(StepError) -> R
+    ) async throws(StepError) -> R {
+        var end: Duration?
+        while true {
+            do {
+                return try await body()
+            } catch {
+                end = end ?? now + patience
+                guard error.kind != .cancelled, isPassing(error), let end, now < end else {
+                    throw error
+                }
+            }
+            try await sleep(for: .milliseconds(250))
+        }
+    }
+}
+
+/// Returns the later of two times, either of which may be unknown.
+func later(_ one: Duration?, _ other: Duration?) -> Duration? {
+    [one, other].compactMap(\.self).max()
+}

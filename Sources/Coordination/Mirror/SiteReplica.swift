@@ -1,0 +1,81 @@
+internal import Model
+internal import ReplicaControl
+internal import Replication
+
+/// An open replica on one of the sites, as a round has seen it.
+struct SiteReplica: ReplicaReader {
+    let site: any SiteAccess
+    let server: PeerAddress
+    let entry: ReplicaEntry
+
+    var digest: ReplicaDigest { entry.digest ?? ReplicaDigest() }
+
+    var bytesPerFile: UInt64 { entry.end.offset / max(1, digest.files) }
+
+    func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply {
+        let reply = try await site.read(
+            PeerRead(volume: entry.volume, openID: entry.openID, query: query), from: server)
+        guard !reply.isIncomplete else {
+            throw StepError(.stale, "the replica on \(server) may have lost records")
+        }
+        return reply
+    }
+
+    /// Passes the keys that differ on `other` to `body`, in batches; without `other`, it passes all.
+    func forEachDifference(
+        from other: SiteReplica?, _ body: ([ReplicaDiff.Row]) async throws(StepError) -> Void
+    ) async throws(StepError) {
+        var diff = ReplicaDiff(own: self, peers: other.map { [$0] } ?? [])
+        while let rows = try await diff.next() {
+            for batch in rows.batches(of: PeerRead.keyLimit) { try await body(batch) }
+        }
+    }
+}
+
+/// The states of some keys on one replica, with its times converted to the mirror's clock.
+struct KeyStates: Sendable {
+    private var states: [NeedleKey: PeerReadReply.Key] = [:]
+    private var clock: UInt64 = 0
+    private var receivedAt = Duration.zero
+    /// The replica's content has not been rolled back since this time.
+    private(set) var currentSince: Duration?
+
+    /// Reads the states; a replica of `nil` has no files.
+    init(_ keys: [NeedleKey], on replica: SiteReplica?, _ environment: any MirrorEnvironment)
+        async throws(StepError)
+    {
+        guard let replica, !keys.isEmpty else { return }
+        let reply = try await replica.read(.states(keys))
+        for state in reply.keys { states[state.key] = state }
+        (clock, receivedAt) = (reply.clock, environment.now)
+        currentSince = receivedAt - reply.currentFor
+    }
+
+    subscript(key: NeedleKey) -> PeerReadReply.Key? { states[key] }
+
+    /// Returns the key's file, unless it is deleted or has expired.
+    func file(_ key: NeedleKey) -> PeerReadReply.Key? {
+        states[key].flatMap { $0.isDeleted || hasExpired($0) ? nil : $0 }
+    }
+
+    /// Returns whether a file of either site has expired by this replica's clock.
+    func hasExpired(_ state: PeerReadReply.Key) -> Bool {
+        state.hasExpired(at: clock / 1_000_000_000)
+    }
+
+    /// Returns when a record was appended; a time in the future shows a wrong clock, and says nothing.
+    func time(of state: PeerReadReply.Key) -> Duration? {
+        guard state.appendTime > 0, state.appendTime <= clock + 1_000_000_000 else { return nil }
+        return receivedAt - .nanoseconds(clock - min(clock, state.appendTime))
+    }
+}
+
+extension PeerReadReply.Key {
+    func hasExpired(at second: UInt64) -> Bool { lastSecond > 0 && lastSecond < second }
+}
+
+extension Array {
+    func batches(of size: Int) -> [[Element]] {
+        stride(from: 0, to: count, by: Swift.max(1, size)).map { Array(self[$0...].prefix(size)) }
+    }
+}

@@ -1,0 +1,234 @@
+internal import Model
+internal import ReplicaControl
+internal import Synchronization
+
+/// A leader's overview, with the times between which it was made.
+struct TimedOverview: Sendable {
+    var overview: SiteOverview
+    let askedAt: Duration
+    let receivedAt: Duration
+
+    var state: SiteState { overview.state }
+
+    /// Returns the earliest time at which something of this age can have happened.
+    func time(ofAge age: Duration?) -> Duration? { age.map { askedAt - $0 } }
+
+    /// Returns a time that the leader's clock had reached at `time`.
+    func leaderTime(at time: Duration) -> LeaderTime {
+        LeaderTime(term: overview.now.term, time: overview.now.time - (receivedAt - time))
+    }
+
+    /// Returns the time of the last sync that both leaders know of.
+    func syncedAt(with partner: TimedOverview) -> Duration? {
+        guard let own = time(ofAge: overview.status.lag),
+            let other = partner.time(ofAge: partner.overview.status.lag)
+        else { return nil }
+        return min(own, other)
+    }
+
+    /// Returns when this site last had nothing that its partner's history lacked.
+    func trustedAt(with partner: TimedOverview) -> Duration? {
+        later(syncedAt(with: partner), time(ofAge: overview.baselineAge))
+    }
+}
+
+/// What a site has of a volume.
+enum Holding: Sendable {
+    case missing
+    case deleted(CatalogEntry)
+    case unavailable(CatalogEntry?, reason: String)
+    /// These members have every change that was acknowledged before the round; the least damaged is first.
+    case open(CatalogEntry, [SiteReplica])
+}
+
+/// A copy of one site's catalog and replica states, which is kept current by their changes alone.
+final class SiteView: Sendable {
+    private struct Server {
+        let address: PeerAddress
+        var cursor = ChangeCursor()
+        var site = SiteState()
+        /// Why the server's entries are stale; `nil` if it has answered in this round.
+        var failure: String? = "it was not asked yet"
+        var retryAt = Duration.zero
+    }
+
+    private struct State {
+        var overview = SiteOverview()
+        var cursor = ChangeCursor()
+        var rows: [VolumeID: CatalogEntry] = [:]
+        var servers: [Int: Server] = [:]
+        var replicas: [VolumeID: [(server: Int, entry: ReplicaEntry)]] = [:]
+        var changed: Set<VolumeID> = []
+
+        func volumes(on server: Int) -> [VolumeID] {
+            replicas.compactMap { $0.value.contains { $0.server == server } ? $0.key : nil }
+        }
+
+        mutating func set(_ entry: ReplicaEntry?, of id: VolumeID, on server: Int) {
+            let all =
+                (replicas[id] ?? []).filter { $0.server != server }
+                + (entry.map { [(server, $0)] } ?? [])
+            replicas[id] = all.isEmpty ? nil : all
+            changed.insert(id)
+        }
+
+        mutating func forgetReplicas(on server: Int) {
+            for id in volumes(on: server) { set(nil, of: id, on: server) }
+        }
+    }
+
+    let site: any SiteAccess
+    private let environment: any MirrorEnvironment
+    private let state = Mutex(State())
+
+    init(_ site: any SiteAccess, _ environment: any MirrorEnvironment) {
+        (self.site, self.environment) = (site, environment)
+    }
+
+    /// Asks the leader for its overview and for the rows that have changed.
+    func describe(reporting report: MirrorReport? = nil) async throws(StepError) -> TimedOverview {
+        while true {
+            let askedAt = environment.now
+            var overview = try await site.describe(
+                after: state.withLock { $0.cursor }, reporting: report)
+            let (receivedAt, page) = (environment.now, exchange(&overview.rows, with: ChangePage()))
+            state.withLock { state in
+                if page.cursor.log != state.cursor.log {
+                    state.changed.formUnion(exchange(&state.rows, with: [:]).keys)
+                }
+                for row in page.entries { state.rows[row.volume] = row }
+                for id in page.removed { state.rows[id] = nil }
+                state.changed.formUnion(page.entries.map(\.volume) + page.removed)
+                (state.overview, state.cursor) = (overview, page.cursor)
+            }
+            if !page.hasMore {
+                return TimedOverview(overview: overview, askedAt: askedAt, receivedAt: receivedAt)
+            }
+        }
+    }
+
+    /// Asks the connected servers what has changed; rows only vouch for entries that are read after them.
+    func pollServers() async {
+        let now = environment.now
+        let due = state.withLock { state in
+            let connected = Set(state.overview.servers.map(\.long))
+            for (number, server) in state.servers where !connected.contains(server.address.long) {
+                state.forgetReplicas(on: number)
+                state.servers[number] = nil
+            }
+            let known = Set(state.servers.values.map(\.address))
+            for address in state.overview.servers.filter({ !known.contains($0) }).sorted(by: {
+                $0.http < $1.http
+            }) {
+                state.servers[(state.servers.keys.max() ?? 0) + 1] = Server(
+                    address: address, retryAt: now)
+            }
+            return state.servers.filter { $0.value.retryAt <= now }.sorted { $0.key < $1.key }
+        }
+        _ = await due.inParallel { [self] in await poll($0.value, as: $0.key) }
+    }
+
+    private func poll(_ before: Server, as number: Int) async {
+        var (server, askedAt) = (before, environment.now)
+        do throws(StepError) {
+            var hasMore = true
+            while hasMore {
+                askedAt = environment.now
+                let changes = try await site.listChanges(on: server.address, after: server.cursor)
+                let page = changes.replicas
+                state.withLock { [log = server.cursor.log] state in
+                    if log != 0, log != page.cursor.log { state.forgetReplicas(on: number) }
+                    for entry in page.entries { state.set(entry, of: entry.volume, on: number) }
+                    for id in page.removed { state.set(nil, of: id, on: number) }
+                }
+                (server.cursor, server.site, hasMore) = (page.cursor, changes.site, page.hasMore)
+            }
+            server.failure = nil
+        } catch {
+            // A server that does not answer may take only a third of the rounds' time.
+            (server.failure, server.retryAt) = (
+                error.description, environment.now + (environment.now - askedAt) * 2
+            )
+        }
+        state.withLock { [server] state in
+            if (before.failure == nil) != (server.failure == nil) {
+                state.changed.formUnion(state.volumes(on: number))
+            }
+            state.servers[number] = server
+        }
+    }
+
+    var volumes: Set<VolumeID> { state.withLock { Set($0.rows.keys).union($0.replicas.keys) } }
+
+    /// Returns the volumes whose holdings may have changed since the last call.
+    func takeChanged() -> Set<VolumeID> { state.withLock { exchange(&$0.changed, with: []) } }
+
+    var serverFailures: [String] {
+        state.withLock { $0.servers.values.compactMap(\.failure).sorted() }
+    }
+
+    /// Why the site may have, or may still acknowledge, changes that no holding shows.
+    var gap: String? {
+        state.withLock { state in
+            if state.overview.isWarmingUp { return "its new leader waits for the volume servers" }
+            if state.overview.hasUnconvertedShards {
+                return
+                    "it has volumes in SeaweedFS's shards: see `weed status` for their conversion"
+            }
+            guard state.overview.state.role == .fenced else { return nil }
+            let late = state.servers.values.filter { $0.site != state.overview.state }
+            return late.map(\.address.http).min().map { "\($0) has not confirmed the fence" }
+        }
+    }
+
+    /// Returns the holding as of the last round; a copy under way hides it, unless `ignoringCopies`.
+    func holding(of id: VolumeID, ignoringCopies: Bool = false) -> Holding {
+        state.withLock { state in
+            let listed = state.replicas[id] ?? []
+            guard let row = state.rows[id] else {
+                // The replicas of an expired volume may outlast its row.
+                let isUnknown =
+                    state.overview.isWarmingUp
+                    || listed.contains { !$0.entry.hasTTL && $0.entry.digest?.files != 0 }
+                return isUnknown ? .unavailable(nil, reason: "is not in the catalog yet") : .missing
+            }
+            switch row.condition {
+            case .deleted: return .deleted(row)
+            case .unfinished: return .unavailable(row, reason: "is being created or converted")
+            case .compatibility:
+                return .unavailable(
+                    row, reason: "is in compatibility mode: upgrade all its servers")
+            case .single, .epochs: break
+            }
+            // A deposed leader may still list a member that a later epoch has left out.
+            let newest = listed.filter { $0.entry.phase == .active }.map(\.entry.epoch).max() ?? 0
+            let members = listed.compactMap { number, entry -> SiteReplica? in
+                guard let server = state.servers[number], server.failure == nil,
+                    row.members.contains(entry.directory),
+                    entry.isCurrent,
+                    row.condition == .single || entry.phase != .single && entry.epoch >= newest
+                else { return nil }
+                return SiteReplica(site: site, server: server.address, entry: entry)
+            }
+            guard !members.isEmpty else {
+                return .unavailable(
+                    row, reason: "has no current replica within reach: see `weed status`")
+            }
+            guard ignoringCopies || !members.contains(where: \.entry.isBusy) else {
+                return .unavailable(row, reason: "is finishing a change")
+            }
+            let ready = members.filter { $0.entry.digest != nil }
+            guard !ready.isEmpty else {
+                return .unavailable(
+                    row, reason: "has no fingerprints yet: its server computes them")
+            }
+            return .open(
+                row,
+                ready.sorted {
+                    ($0.entry.damagedFiles, $0.entry.openID) < (
+                        $1.entry.damagedFiles, $1.entry.openID
+                    )
+                })
+        }
+    }
+}

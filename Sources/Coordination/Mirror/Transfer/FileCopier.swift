@@ -1,0 +1,95 @@
+internal import Model
+internal import ReplicaControl
+
+/// Gives keys of a volume the state that they have on the other site.
+///
+/// Each change is conditional on a state of the target that was read before the source's. So a copy
+/// that arrives late, or from a second process, cannot undo a newer one.
+struct FileCopier: Sendable {
+    struct Outcome: Sendable {
+        /// What the changes have added to the target's digest.
+        var delta = ReplicaDigest()
+        var applied: [NeedleKey] = []
+        /// The keys whose records the source cannot read.
+        var damaged: [NeedleKey] = []
+        /// The number of files that have changed on either side meanwhile.
+        var missed = 0
+        /// Whether a listed file had expired or gone when it was fetched.
+        var hasAbsent = false
+
+        mutating func add(_ other: Outcome) {
+            delta = delta.adding(other.delta)
+            applied += other.applied
+            damaged += other.damaged
+            missed += other.missed
+            hasAbsent = hasAbsent || other.hasAbsent
+        }
+    }
+
+    /// The maximum number of transfers that one volume has under way, and the fewest keys for each.
+    private static let lanes = 4, keysPerLane = 32
+
+    var stream: RecordStream
+    let target: SiteReplica
+    /// The generation of the target's site.
+    let generation: UInt64
+
+    /// Copies the records of `keys`, and deletes the files of `deleted`.
+    func copy(_ keys: [NeedleKey], deleting deleted: [NeedleKey] = [], over states: KeyStates)
+        async throws(StepError) -> Outcome
+    {
+        var all = try await send(deleted.map { .init(key: $0, condition: .absent) }, over: states)
+        let lanes = keys.batches(
+            of: max(Self.keysPerLane, (keys.count + Self.lanes - 1) / Self.lanes))
+        let results = await lanes.inParallel { keys throws(StepError) in
+            var (outcome, transfer) = (Outcome(), UInt64(0))
+            let replaced = try await stream.deliver(keys) { pieces, offset throws(StepError) in
+                if offset == 0 { transfer = stream.throttle.environment.random() }
+                if pieces.contains(where: { $0.condition == .absent }) { outcome.hasAbsent = true }
+                outcome.add(
+                    try await send(pieces, over: states, transfer: transfer, offset: offset))
+            }
+            outcome.missed += replaced
+            return outcome
+        }
+        for result in results { all.add(try result.get()) }
+        return all
+    }
+
+    private func send(
+        _ pieces: [PeerReadReply.Piece], over states: KeyStates, transfer: UInt64 = 0,
+        offset: UInt64 = 0
+    ) async throws(StepError) -> Outcome {
+        var outcome = Outcome(damaged: pieces.filter { $0.condition == .damaged }.map(\.key))
+        let files = pieces.map { CopyRequest.File($0, expecting: states[$0.key]?.content ?? 0) }
+            .filter {
+                $0.piece.condition == .present || $0.piece.condition == .absent && $0.expected != 0
+            }
+        guard !files.isEmpty else { return outcome }
+        var request = CopyRequest(
+            volume: target.entry.volume, openID: target.entry.openID, generation: generation,
+            files: files)
+        (request.transfer, request.offset) = (transfer, offset)
+        let results = try await target.site.copy(request, to: target.server)
+        guard results.count == files.count else {
+            throw StepError(.failed, "\(target.server) did not answer for every file")
+        }
+        for (file, result) in zip(files, results) {
+            switch result {
+            case .partial: break
+            case .changed: outcome.missed += 1
+            case .applied(let new):
+                outcome.applied.append(file.piece.key)
+                outcome.delta = outcome.delta.adding(
+                    .init(sum: new &- file.expected, files: min(1, new) &- min(1, file.expected)))
+            }
+        }
+        return outcome
+    }
+}
+
+extension ReplicaDigest {
+    func adding(_ other: ReplicaDigest) -> ReplicaDigest {
+        ReplicaDigest(sum: sum &+ other.sum, files: files &+ other.files)
+    }
+}

@@ -1,0 +1,75 @@
+internal import Model
+internal import ReplicaControl
+
+/// Fetches records from a replica: small ones in batches, and large ones piece by piece.
+struct RecordStream: Sendable {
+    /// Takes whole records, or one piece and its offset in a larger record.
+    typealias Sink = ([PeerReadReply.Piece], _ offset: UInt64) async throws(StepError) -> Void
+
+    /// How long a record that has partly arrived waits for the link.
+    private static let patience = Duration.seconds(300)
+
+    let source: SiteReplica
+    let throttle: Throttle
+    /// The expected size of a record.
+    var bytesPerFile: UInt64
+
+    init(_ source: SiteReplica, _ throttle: Throttle) {
+        (self.source, self.throttle, bytesPerFile) = (source, throttle, source.bytesPerFile)
+    }
+
+    /// Delivers the records, and returns how many stayed unfinished because they were replaced.
+    func deliver(_ keys: [NeedleKey], to sink: Sink) async throws(StepError) -> Int {
+        var (rest, size, replaced) = (
+            keys[...], Int(min(bytesPerFile, UInt64(PeerRead.byteLimit))), 0
+        )
+        while !rest.isEmpty {
+            // Keys whose records do not fit into the reply would cross the link again.
+            let asked = Array(
+                rest.prefix(min(PeerRead.keyLimit, 8 + PeerRead.byteLimit / max(1, size))))
+            var unfinished: PeerReadReply.Piece?
+            try await throttle.run(estimate: min(PeerRead.byteLimit, size * asked.count)) {
+                () throws(StepError) in
+                var pieces = try await source.read(.records(asked, offset: 0)).pieces
+                guard let first = pieces.first, asked.starts(with: pieces.map(\.key)) else {
+                    throw StepError(
+                        .failed, "\(source.server) sent records that were not asked for")
+                }
+                if first.condition == .present, first.bytes.count < first.length {
+                    (pieces, unfinished) = ([first], first)
+                }
+                try await sink(pieces, 0)
+                let bytes = pieces.reduce(0) { $0 + $1.bytes.count }
+                (rest, size) = (rest.dropFirst(pieces.count), bytes / pieces.count)
+                return bytes
+            }
+            if let unfinished, try await !finish(unfinished, sink) { replaced += 1 }
+        }
+        return replaced
+    }
+
+    private func finish(_ first: PeerReadReply.Piece, _ sink: Sink) async throws(StepError) -> Bool
+    {
+        var (offset, isSame) = (UInt64(first.bytes.count), true)
+        func next() async throws(StepError) -> Int {
+            let piece = try await source.read(.records([first.key], offset: offset)).pieces.first
+            // The receiver notices by the checksum if another record has the same length.
+            guard let piece, !piece.bytes.isEmpty, piece.length == first.length else {
+                isSame = false
+                return 0
+            }
+            try await sink([piece], offset)
+            offset += UInt64(piece.bytes.count)
+            return piece.bytes.count
+        }
+        func attempt() async throws(StepError) {
+            try await throttle.run(
+                estimate: min(PeerRead.byteLimit, Int(first.length - offset)), next)
+        }
+        while isSame, offset < first.length {
+            try await throttle.environment.retrying(
+                for: Self.patience, if: { $0.kind == .unreachable }, attempt)
+        }
+        return isSame
+    }
+}

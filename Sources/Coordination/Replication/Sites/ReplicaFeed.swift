@@ -1,0 +1,59 @@
+package import Model
+internal import Needles
+package import ReplicaControl
+internal import Synchronization
+
+/// Tells mirror processes which replicas of a server have changed, without looking at the others.
+package final class ReplicaFeed: Sendable {
+    private struct State {
+        var log: ChangeLog
+        var entries: [VolumeID: ReplicaEntry] = [:]
+        var busy: Set<VolumeID> = []
+    }
+
+    private let host: ReplicaHost
+    private let intake: CopyIntake
+    private let takeChanged: @Sendable () -> Set<VolumeID>
+    private let state: Mutex<State>
+
+    /// Creates a feed; `takeChanged` returns the volumes that may have changed since its last call.
+    package init(
+        _ host: ReplicaHost, _ intake: CopyIntake,
+        takeChanged: @escaping @Sendable () -> Set<VolumeID>
+    ) {
+        (self.host, self.intake, self.takeChanged) = (host, intake, takeChanged)
+        state = Mutex(State(log: ChangeLog(id: host.environment.random())))
+    }
+
+    package func changes(after cursor: ChangeCursor?) -> ServerChanges {
+        var changes = ServerChanges()
+        // A fence covers only the digests that are read after it, and after the drain.
+        changes.site = host.site.stored
+        guard let cursor else { return changes }
+        changes.replicas = state.withLock { state in
+            let busy = Set(host.site.drainingVolumes() + intake.busyVolumes)
+            for id in takeChanged().union(busy).union(exchange(&state.busy, with: busy)).sorted() {
+                let entry = entry(of: id, isBusy: busy.contains(id))
+                if exchange(&state.entries[id], with: entry) != entry { state.log.note(id) }
+            }
+            return state.log.page(after: cursor) { [entries = state.entries] in entries[$0] }
+        }
+        return changes
+    }
+
+    private func entry(of id: VolumeID, isBusy: Bool) -> ReplicaEntry? {
+        guard let volume = host.environment.volume(id), let status = host.status(of: volume) else {
+            return nil
+        }
+        let head = volume.head
+        var entry = ReplicaEntry(
+            volume: id, directory: DirectoryID(host.environment.directoryID(of: volume)),
+            openID: status.openID)
+        (entry.epoch, entry.phase, entry.isBusy) = (status.epoch, status.phase, isBusy)
+        entry.isCurrent = status.isCurrent && !status.isIncomplete
+        (entry.hasTTL, entry.damagedFiles) = (!volume.info.ttl.isNone, status.damagedFiles)
+        entry.digest = head.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
+        entry.end = DataPosition(file: head.file, offset: head.end)
+        return entry
+    }
+}

@@ -1,0 +1,83 @@
+import Allocation
+import Cluster
+import Log
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
+
+/// Connects a leader's ``SiteKeeper`` to its ids and its placement of volumes.
+struct LeaderSite: SiteResources {
+    let core: MasterCore
+
+    func keeper() async throws(ProposalError) -> SiteKeeper {
+        try await core.awaitCatalog()
+        let (environment, memory) = core.shared.withLock {
+            ($0.leader?.environment, $0.leader?.site)
+        }
+        guard let environment, let memory else { throw .leadershipLost }
+        return SiteKeeper(environment, self, memory)
+    }
+
+    /// Takes over the role in a heartbeat if it is newer; after a failure, the next one tries again.
+    func adopt(_ state: SiteState) async {
+        guard state.pair != 0,
+            core.shared.withLock({ state.isNewer(than: $0.topology.catalog.site.state) })
+        else { return }
+        do {
+            try await keeper().adopt(state)
+            core.masters.raftStatusChanged.notifyAll()
+        } catch {
+            core.refusalLogger.error("cannot record this site's role in its mirror: \(error)")
+        }
+    }
+
+    var wallClock: UInt64 { WallClock.nanoseconds }
+
+    var usedIDs: UsedIDs {
+        let state = core.consensus.state
+        return UsedIDs(volume: state.maxVolumeID, key: state.keyCeiling - 1)
+    }
+
+    func raise(to ids: UsedIDs) async throws(StepError) {
+        do {
+            try await core.raiseVolumeID(to: min(ids.volume, .max - 1))
+            if ids.key > usedIDs.key, ids.key < MasterState.reportedKeyLimit {
+                try await core.raiseKeys(through: ids.key)
+            }
+        } catch {
+            throw StepError(.failed, "cannot raise the ids: \(error)")
+        }
+    }
+
+    func skipVolumeIDs() async throws(StepError) {
+        let (largest, count) = (
+            usedIDs.volume, VolumeID.random(in: core.configuration.unknownVolumeIDs)
+        )
+        try await raise(to: UsedIDs(volume: largest + min(count, .max - largest)))
+    }
+
+    func createVolume(_ entry: CatalogEntry) async throws(StepError) {
+        if let seconds = core.shared.withLock({ $0.warmUpSecondsLeft }) {
+            throw StepError(.failed, "\(AssignRefusal.warmingUp(seconds: seconds))")
+        }
+        let request: RequestedLayout
+        do {
+            request = try RequestedLayout(
+                collection: entry.collection, replication: "", ttl: "", diskType: "",
+                defaultReplication: core.configuration.defaultReplication)
+        } catch {
+            throw StepError(.failed, error.description)
+        }
+        var plan = GrowthPlan(
+            layout: core.shared.withLock { $0.topology.uploadLayout(for: request) }, volumes: 1)
+        (plan.layout.ttl, plan.id) = (entry.ttl, entry.volume)
+        var failure: String?
+        for sparesFullDisks in [true, false] {
+            plan.sparesFullDisks = sparesFullDisks
+            failure = await core.volumeCreator.grow(plan) {}.failure
+            if failure == nil { return }
+        }
+        throw StepError(.refused, failure ?? "")
+    }
+}

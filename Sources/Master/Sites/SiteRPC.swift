@@ -1,0 +1,72 @@
+import Allocation
+import Cluster
+import Model
+internal import PeerCalls
+import RPC
+import ReplicaControl
+import WireMessages
+
+/// Serves the calls of a mirror and its commands, which followers forward to the leader.
+struct SiteRPC {
+    let master: MasterRPC
+
+    private var core: MasterCore { master.core }
+
+    func register(in routes: inout RPCRoutes) {
+        routes.unary(MasterPb_Sites.describeSite) { request, _ in
+            // The first list of a large catalog takes too long for an event loop.
+            try await withTaskExecutorPreference(globalConcurrentExecutor) {
+                try await describe(request)
+            }
+        }
+        routes.unary(MasterPb_Sites.changeSite) { request, _ in
+            try await withTaskExecutorPreference(globalConcurrentExecutor) {
+                try await change(request)
+            }
+        }
+    }
+
+    private func forwarded<Request, Response>(
+        _ method: UnaryMethod<Request, Response>, _ request: Request
+    ) async throws -> Response? {
+        guard !core.isLeading, let channels = master.peers.channels else { return nil }
+        return try await master.forwardToLeader {
+            try await RemoteCalls.pass(method, request, to: $0, channels)
+        }
+    }
+
+    private func describe(_ request: MasterPb_DescribeSiteRequest) async throws
+        -> MasterPb_DescribeSiteResponse
+    {
+        if let response = try await forwarded(MasterPb_Sites.describeSite, request) {
+            return response
+        }
+        let keeper = try await LeaderSite(core: core).keeper()
+        do throws(StepError) {
+            var overview = try await keeper.describe(
+                after: request.hasCursor ? request.cursor.decoded : nil, taking: request.report)
+            overview.defaultReplication = core.configuration.defaultReplication
+            overview.blocker = core.raftStatus.formatBlockers[.sites] ?? overview.blocker
+            return .init(overview)
+        } catch {
+            throw RPCError(code: .unavailable, message: error.description)
+        }
+    }
+
+    private func change(_ request: MasterPb_ChangeSiteRequest) async throws
+        -> MasterPb_ChangeSiteResponse
+    {
+        if let response = try await forwarded(MasterPb_Sites.changeSite, request) {
+            return response
+        }
+        let keeper = try await LeaderSite(core: core).keeper()
+        // The heartbeat streams wait for this notification to pass a new role on.
+        defer { core.masters.raftStatusChanged.notifyAll() }
+        do throws(StepError) {
+            try await keeper.perform(request.decoded())
+            return .init()
+        } catch {
+            return .init(error)
+        }
+    }
+}

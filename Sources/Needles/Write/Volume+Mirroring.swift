@@ -1,0 +1,80 @@
+package import Bytes
+internal import Model
+internal import Synchronization
+
+/// The reads and writes with which a volume follows one on another site.
+extension Volume {
+    /// Queues a change that replaces a file whatever its cookie, and keeps the start of its TTL.
+    ///
+    /// The change fails unless the file has one of the `expected` fingerprints, if any are given; 0
+    /// stands for no file. It obeys the restrictions of a client's change, and is always synced.
+    package func apply(
+        copy change: ReconciledChange, expecting expected: [UInt64],
+        completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
+    ) {
+        enqueue(.copy(Operation.Copy(change: change, expected: expected, completion: completion)))
+    }
+
+    /// The number and length of the data file, and the ``digest`` at that very length.
+    package var head: (file: UInt64, end: UInt64, digest: (sum: UInt64, files: UInt64)?) {
+        state.withLock {
+            ($0.generation.number, $0.end, $0.tally?.complete.map { ($0.sum, $0.files) })
+        }
+    }
+
+    /// Returns the present states of the keys of the first `limit` records after an earlier ``head``.
+    ///
+    /// Blocks. Returns `nil` if the data file was replaced, or a header disagrees with the index.
+    package func changes(inFile file: UInt64, after offset: UInt64, limit: Int) throws(NeedleError)
+        -> (states: [KeyState], end: UInt64)?
+    {
+        let (generation, end) = state.withLock { ($0.generation, $0.end) }
+        let data = generation.data
+        guard generation.number == file, offset >= data.firstLocalRecord else { return nil }
+        var (reader, position) = (HeaderReader(data: data, length: end), offset)
+        var states: [NeedleKey: KeyState] = [:]
+        for _ in 0..<limit where position < end {
+            guard let header = try? reader.header(at: position), header.isPlausible,
+                let entry = try summarizedEntry(header.id),
+                entry.isDeleted || entry.offset >= position,
+                let state = KeyState(header.id, entry)
+            else { return nil }
+            states[header.id] = state
+            position += data.length(size: header.size)
+        }
+        return position <= end ? (states.values.sorted { $0.key < $1.key }, position) : nil
+    }
+
+    /// Returns the cookie of a file or deleted file, and the Unix second after which it may go.
+    ///
+    /// Blocks, but reads neither the file's data nor a base.
+    package func identity(of state: KeyState) throws(NeedleError) -> (
+        cookie: UInt32?, lastSecond: UInt64?
+    ) {
+        guard let (generation, entry) = try locateRepairing(state.key) else { return (nil, nil) }
+        let data = generation.data
+        let cookie =
+            data.isInBase(entry)
+            ? data.baseRow(state.key, entry)?.knownCookie : try? data.cookie(state.key, entry)
+        guard !entry.isDeleted else { return (cookie, nil) }
+        var ends = [data.dates(of: state.key, entry).lifetime?.lastSecond]
+        if !data.superBlock.ttl.isNone, state.appendTime > 0 {
+            ends.append(state.appendTime / 1_000_000_000 + data.superBlock.ttl.seconds)
+        }
+        return (cookie, ends.compactMap(\.self).min())
+    }
+}
+
+extension NeedleContent {
+    /// Appends the metadata in the form of a record, which keeps texts that are not UTF-8.
+    package func writeRecordFields(to buffer: inout ByteBuffer, appendTime: UInt64) {
+        let time = min(appendTime, Counts.latestTime)
+        Record.put(fieldsOf: self, volumeTTL: .none, now: time, clock: time, into: &buffer)
+    }
+
+    /// Reads the output of ``writeRecordFields(to:appendTime:)``.
+    package init?(body: Body, recordFields: ByteBuffer) {
+        guard let fields = RecordFields(recordFields) else { return nil }
+        self.init(body: body, fields: fields)
+    }
+}

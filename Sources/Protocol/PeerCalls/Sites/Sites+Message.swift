@@ -1,0 +1,157 @@
+internal import Model
+package import ReplicaControl
+package import WireMessages
+
+extension MasterPb_MirrorFindings {
+    init(_ findings: MirrorFindings) {
+        self.init()
+        (pendingVolumes, pendingCount) = (findings.pendingVolumes, findings.pendingCount)
+        deletedVolumes = findings.deletedVolumes
+        (disputedVolumes, disputedFiles) = (findings.disputedVolumes, findings.disputedFiles)
+        (damagedVolumes, damagedFiles) = (findings.damagedVolumes, findings.damagedFiles)
+        (kinds, texts) = (findings.problems.map(\.kind.rawValue), findings.problems.map(\.text))
+    }
+
+    var decoded: MirrorFindings {
+        func cut(_ ids: [VolumeID]) -> [VolumeID] { Array(ids.prefix(MirrorFindings.volumeLimit)) }
+        var findings = MirrorFindings()
+        (findings.pendingVolumes, findings.pendingCount) = (cut(pendingVolumes), pendingCount)
+        findings.deletedVolumes = cut(deletedVolumes)
+        (findings.disputedVolumes, findings.disputedFiles) = (cut(disputedVolumes), disputedFiles)
+        (findings.damagedVolumes, findings.damagedFiles) = (cut(damagedVolumes), damagedFiles)
+        findings.problems = zip(kinds, texts).prefix(MirrorFindings.problemLimit).map {
+            MirrorFindings.Problem(.init(rawValue: $0) ?? .unavailable, String($1.prefix(2000)))
+        }
+        return findings
+    }
+}
+
+extension MasterPb_CatalogEntry {
+    init(_ entry: CatalogEntry) {
+        self.init()
+        (volumeID, collection) = (entry.volume, entry.collection)
+        ttl = UInt32(entry.ttl.count) << 8 | UInt32(entry.ttl.unit.rawValue)
+        (condition, members) = (UInt32(entry.condition.rawValue), entry.members.map(\.bits))
+    }
+
+    var decoded: CatalogEntry {
+        CatalogEntry(
+            volume: volumeID, collection: collection,
+            ttl: TimeToLive(
+                stored: UInt8(truncatingIfNeeded: ttl >> 8), UInt8(truncatingIfNeeded: ttl)),
+            condition: .init(message: condition) ?? .unfinished,
+            members: members.map(DirectoryID.init(bits:)))
+    }
+}
+
+extension MasterPb_DescribeSiteRequest {
+    package init(after place: ChangeCursor?, reporting report: MirrorReport?) {
+        self.init()
+        if let place { cursor = .init(place) }
+        guard let report else { return }
+        (process, pair, fence) = (report.process, report.pair, report.fence)
+        if let time = report.syncedAt { (term, syncedAt) = (time.term, time.time.micros) }
+        (maxVolumeID, maxFileKey) = (report.partnerIDs.volume, report.partnerIDs.key)
+        findings = .init(report.findings)
+    }
+
+    package var report: MirrorReport? {
+        guard process != 0 else { return nil }
+        var report = MirrorReport(process: process)
+        (report.pair, report.fence, report.findings) = (pair, fence, findings.decoded)
+        if hasSyncedAt { report.syncedAt = LeaderTime(term: term, time: .microseconds(syncedAt)) }
+        report.partnerIDs = UsedIDs(volume: maxVolumeID, key: maxFileKey)
+        return report
+    }
+}
+
+extension MasterPb_DescribeSiteResponse {
+    package init(_ overview: SiteOverview) {
+        self.init()
+        (site, maxLagSeconds) = (overview.state.words, overview.status.maxLagSeconds)
+        (findings, isPlanned) = (.init(overview.status.findings), overview.isPlanned)
+        if let age = overview.status.lag { lag = age.micros }
+        if let age = overview.baselineAge { baselineAge = age.micros }
+        if let age = overview.promotionAge { promotionAge = age.micros }
+        (term, now) = (overview.now.term, overview.now.time.micros)
+        (maxVolumeID, maxFileKey) = (overview.ids.volume, overview.ids.key)
+        (servers, isWarmingUp) = (overview.servers.map(\.long), overview.isWarmingUp)
+        unixSeconds = overview.unixSeconds
+        (unconvertedShards, blocker) = (overview.hasUnconvertedShards, overview.blocker)
+        defaultReplication = UInt32(overview.defaultReplication.stored)
+        (process, fence) = (overview.process, overview.fence)
+        (cursor, rows) = (.init(overview.rows), overview.rows.entries.map { .init($0) })
+    }
+
+    package func decoded() throws(StepError) -> SiteOverview {
+        var overview = SiteOverview()
+        overview.status.state = try StepError.known(SiteState(words: site), "role")
+        (overview.status.maxLagSeconds, overview.status.findings) = (
+            maxLagSeconds, findings.decoded
+        )
+        if hasLag { overview.status.lag = .microseconds(lag) }
+        if hasBaselineAge { overview.baselineAge = .microseconds(baselineAge) }
+        if hasPromotionAge { overview.promotionAge = .microseconds(promotionAge) }
+        overview.now = LeaderTime(term: term, time: .microseconds(now))
+        overview.ids = UsedIDs(volume: maxVolumeID, key: maxFileKey)
+        overview.servers = servers.compactMap { PeerAddress(advertised: $0) }
+        (overview.isPlanned, overview.isWarmingUp) = (isPlanned, isWarmingUp)
+        overview.unixSeconds = unixSeconds
+        (overview.hasUnconvertedShards, overview.blocker) = (unconvertedShards, blocker)
+        overview.defaultReplication = ReplicaPlacement(stored: UInt8(clamping: defaultReplication))
+        (overview.process, overview.fence) = (process, fence)
+        overview.rows = cursor.page(of: rows.map(\.decoded))
+        return overview
+    }
+}
+
+extension MasterPb_ChangeSiteRequest {
+    package init(_ request: SiteRequest) {
+        self.init()
+        expected = request.expected.words
+        (maxVolumeID, maxFileKey) = (request.partnerIDs.volume, request.partnerIDs.key)
+        switch request.change {
+        case .join(let state, let limit, let isSeeded):
+            (kind, site, number, flag) = ("join", state.words, limit, isSeeded)
+        case .setMaxLag(let limit): (kind, number) = ("setMaxLag", limit)
+        case .yield(let generation, let isPlanned):
+            (kind, number, flag) = ("yield", generation, isPlanned)
+        case .follow(let isResolved): (kind, flag) = ("follow", isResolved)
+        case .promote(let generation, let isPlanned):
+            (kind, number, flag) = ("promote", generation, isPlanned)
+        case .detach: kind = "detach"
+        case .createVolume(let entry): (kind, volume) = ("createVolume", .init(entry))
+        case .deleteVolume(let id): (kind, number) = ("deleteVolume", UInt64(id))
+        }
+    }
+
+    package func decoded() throws(StepError) -> SiteRequest {
+        let change: SiteRequest.Change? =
+            switch kind {
+            case "join": SiteState(words: site).map { .join($0, maxLag: number, isSeeded: flag) }
+            case "setMaxLag": .setMaxLag(number)
+            case "yield": .yield(number, isPlanned: flag)
+            case "follow": .follow(isResolved: flag)
+            case "promote": .promote(number, isPlanned: flag)
+            case "detach": .detach
+            case "createVolume": .createVolume(volume.decoded)
+            case "deleteVolume": VolumeID(exactly: number).map { .deleteVolume($0) }
+            default: nil
+            }
+        return SiteRequest(
+            try StepError.known(change, "change"),
+            expecting: try StepError.known(SiteState(words: expected), "role"),
+            partnerIDs: UsedIDs(volume: maxVolumeID, key: maxFileKey))
+    }
+}
+
+extension MasterPb_ChangeSiteResponse {
+    package init(_ failure: StepError) {
+        self.init()
+        (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+    }
+
+    package var failure: StepError? {
+        hasErrorKind ? StepError(StepError.Kind(message: errorKind) ?? .failed, error) : nil
+    }
+}

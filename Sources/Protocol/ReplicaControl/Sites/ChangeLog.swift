@@ -1,0 +1,71 @@
+package import Model
+
+/// A reader's place in a ``ChangeLog``; the initial value asks for everything.
+package struct ChangeCursor: Sendable, Hashable {
+    package var log: UInt64
+    package var sequence: UInt64
+
+    package init(log: UInt64 = 0, sequence: UInt64 = 0) {
+        (self.log, self.sequence) = (log, sequence)
+    }
+}
+
+/// The present state of the volumes that have changed after a cursor.
+///
+/// If ``cursor`` names another log than the reader did, the reader must forget what it knew.
+package struct ChangePage<Entry: Sendable>: Sendable {
+    package var cursor = ChangeCursor()
+    package var entries: [Entry] = []
+    package var removed: [VolumeID] = []
+    package var hasMore = false
+
+    package init() {}
+}
+
+/// Orders volumes by their last change, so that any number of readers pay only for what changes.
+package struct ChangeLog: Sendable {
+    private static let pageLimit = 4096
+
+    private let id: UInt64
+    private var latest: [VolumeID: UInt64] = [:]
+    /// The changes in order, among them some that later ones have superseded.
+    private var changes: [(sequence: UInt64, volume: VolumeID)] = []
+
+    /// Creates a log with an id that no earlier log has had.
+    package init(id: UInt64) { self.id = max(1, id) }
+
+    package mutating func note(_ volume: VolumeID) {
+        let sequence = (changes.last?.sequence ?? 0) + 1
+        latest[volume] = sequence
+        changes.append((sequence, volume))
+        guard changes.count > 2 * latest.count else { return }
+        changes.removeAll { [latest] in latest[$0.volume] != $0.sequence }
+    }
+
+    package func page<Entry>(after cursor: ChangeCursor, _ entry: (VolumeID) -> Entry?)
+        -> ChangePage<Entry>
+    {
+        var page = ChangePage<Entry>()
+        page.cursor = cursor.log == id ? cursor : ChangeCursor(log: id)
+        var (low, high) = (0, changes.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if changes[middle].sequence <= page.cursor.sequence {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        for (sequence, volume) in changes[low...] where latest[volume] == sequence {
+            page.hasMore = page.entries.count + page.removed.count == ChangeLog.pageLimit
+            if page.hasMore { break }
+            page.cursor.sequence = sequence
+            if let found = entry(volume) {
+                page.entries.append(found)
+            } else {
+                page.removed.append(volume)
+            }
+        }
+        return page
+    }
+}

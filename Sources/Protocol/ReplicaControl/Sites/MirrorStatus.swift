@@ -1,0 +1,99 @@
+package import Model
+
+/// What keeps a standby from being equal to its primary, as the mirror process has found it.
+package struct MirrorFindings: Sendable, Hashable {
+    package struct Problem: Sendable, Hashable {
+        package enum Kind: String, Sendable, CaseIterable {
+            case noProcess, unreachable, otherCluster, noRoom, unavailable
+        }
+
+        package var kind: Kind
+        package var text: String
+
+        package init(_ kind: Kind, _ text: String) { (self.kind, self.text) = (kind, text) }
+    }
+
+    /// The maximum length of each list of volumes, and of the list of problems.
+    package static let volumeLimit = 100, problemLimit = 8
+
+    package var pendingVolumes: [VolumeID] = []
+    /// The number of all pending volumes, listed or not.
+    package var pendingCount: UInt64 = 0
+    package var deletedVolumes: [VolumeID] = []
+    package var disputedVolumes: [VolumeID] = []
+    package var damagedVolumes: [VolumeID] = []
+    package var disputedFiles: UInt64 = 0
+    package var damagedFiles: UInt64 = 0
+    package var problems: [Problem] = []
+
+    package init() {}
+}
+
+/// What a mirror process tells a leader in each round.
+package struct MirrorReport: Sendable {
+    /// How long a process keeps others from copying after its last report.
+    package static let lease = Duration.seconds(10)
+
+    /// A random id of the process.
+    package var process: UInt64
+    /// The pair whose sites the process has just reached, for which it asks for the lease; or 0.
+    package var pair: UInt64 = 0
+    /// The standby has every change that was acknowledged before this time.
+    package var syncedAt: LeaderTime?
+    /// The generation in which the primary is fenced, once the standby has all its changes; or 0.
+    package var fence: UInt64 = 0
+    package var partnerIDs = UsedIDs()
+    package var findings = MirrorFindings()
+
+    package init(process: UInt64) { self.process = process }
+}
+
+/// The state of a mirror, as one site shows it to operators.
+package struct MirrorStatus: Sendable {
+    package var state = SiteState()
+    /// The standby has every change that was acknowledged longer ago; `nil` during the first copy.
+    package var lag: Duration?
+    package var maxLagSeconds: UInt64 = 0
+    package var findings = MirrorFindings()
+
+    package init() {}
+
+    package var isBehind: Bool { lag.map { $0 > .seconds(maxLagSeconds) } ?? true }
+
+    /// The lag in seconds, rounded up to milliseconds.
+    package var lagSeconds: Double? { lag.map { ($0 / .milliseconds(1)).rounded(.up) / 1000 } }
+
+    package var lagText: String {
+        guard let lagSeconds else { return "unknown, until all volumes have been copied" }
+        return lagSeconds < 10
+            ? "\((lagSeconds * 10).rounded(.up) / 10) s"
+            : Quantity.time(Int64(lagSeconds.rounded(.up)))
+    }
+
+    package func write(to json: inout JSONWriter) {
+        json.field("role", state.role.rawValue)
+        json.field("generation", state.generation)
+        json.key("lagSeconds")
+        if let lagSeconds { json.value(lagSeconds) } else { json.null() }
+        json.field("maxLagSeconds", maxLagSeconds)
+        json.field("pendingVolumeCount", findings.pendingCount)
+        for (name, ids) in [
+            ("pendingVolumes", findings.pendingVolumes),
+            ("deletedVolumes", findings.deletedVolumes),
+            ("disputedVolumes", findings.disputedVolumes),
+            ("damagedVolumes", findings.damagedVolumes),
+        ] {
+            json.array(name) { json in for id in ids { json.value(id) } }
+        }
+        json.field("disputedFiles", findings.disputedFiles)
+        json.field("damagedFiles", findings.damagedFiles)
+        json.array("problems") { json in
+            for problem in findings.problems {
+                json.object {
+                    $0.field("kind", problem.kind.rawValue)
+                    $0.field("text", problem.text)
+                }
+            }
+        }
+    }
+}

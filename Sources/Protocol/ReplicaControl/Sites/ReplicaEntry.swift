@@ -1,0 +1,40 @@
+package import Model
+
+/// A place in the data file of an open replica; a compaction begins another `file`.
+package struct DataPosition: Sendable, Hashable {
+    package var file: UInt64
+    package var offset: UInt64
+
+    package init(file: UInt64 = 0, offset: UInt64 = 0) { (self.file, self.offset) = (file, offset) }
+}
+
+/// What the mirror needs to know of an open replica.
+package struct ReplicaEntry: Sendable, Hashable {
+    package var volume: VolumeID
+    package var directory: DirectoryID
+    package var openID: OpenID
+    package var epoch: Epoch = 0
+    package var phase = ReplicaPhase.inactive
+    /// Whether the replica has every acknowledged change, provided that it is still a member.
+    package var isCurrent = false
+    /// Whether a copy is under way, or a client's change from before the site was fenced.
+    package var isBusy = false
+    package var hasTTL = false
+    package var damagedFiles: UInt32 = 0
+    /// The digest of the records before ``end``; `nil` until the replica has fingerprints.
+    package var digest: ReplicaDigest?
+    package var end = DataPosition()
+
+    package init(volume: VolumeID, directory: DirectoryID, openID: OpenID) {
+        (self.volume, self.directory, self.openID) = (volume, directory, openID)
+    }
+}
+
+/// A volume server's answer to the mirror's question of what has changed.
+package struct ServerChanges: Sendable {
+    /// The newest state that the server obeys, and would obey after a restart.
+    package var site = SiteState()
+    package var replicas = ChangePage<ReplicaEntry>()
+
+    package init() {}
+}

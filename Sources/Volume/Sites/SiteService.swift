@@ -1,0 +1,45 @@
+import Needles
+import Platform
+package import ReplicaControl
+package import Replication
+import Synchronization
+
+/// A volume server's part in a mirror.
+package final class SiteService: Sendable {
+    package let intake: CopyIntake
+    private let host: ReplicaHost
+    private let directories: Directories
+    private let save: @Sendable (SiteState) -> Bool
+    /// The feed is made when a mirror first asks, so that other servers pay nothing for it.
+    private let feed = Mutex<ReplicaFeed?>(nil)
+
+    init(_ path: WritePath, _ configuration: VolumeConfiguration) {
+        (host, directories, save) = (path.replicas, path.directories, configuration.saveSite)
+        intake = CopyIntake(path.replicas) { copy, volume in
+            await path.submit(Mutation(copy, in: volume.id), to: volume)
+        }
+        host.obey(configuration.site)
+        host.site.noteStored(configuration.site)
+    }
+
+    /// Obeys and stores the role in a heartbeat's response; after a failure, the next one tries again.
+    func take(_ state: SiteState) async {
+        host.obey(state)
+        let newest = host.site.obeyed
+        guard newest != host.site.stored,
+            (try? await directories.shared.run({ [save] in save(newest) })) == true
+        else { return }
+        host.site.noteStored(newest)
+    }
+
+    /// Returns the replicas that have changed after `cursor`; the first call looks at all.
+    package func changes(after cursor: ChangeCursor?) -> ServerChanges {
+        feed.withLock { feed in
+            let made =
+                feed
+                ?? ReplicaFeed(host, intake, takeChanged: directories.store.makeChangeFeed().take)
+            feed = made
+            return made.changes(after: cursor)
+        }
+    }
+}

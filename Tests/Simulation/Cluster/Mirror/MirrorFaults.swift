@@ -1,0 +1,188 @@
+import Allocation
+import Model
+import ReplicaControl
+
+@testable import Cluster
+
+/// A random run of a mirror under faults, with switchovers, a forced promotion or a restored primary.
+struct MirrorFaults {
+    private enum Fault: CaseIterable {
+        case cut, stall, noise, killedProcess, secondProcess
+        case crash, powerCut, freeze, slowDisk, partition, election
+        case vacuum, move, newVolume, deletedVolume, switchover
+    }
+
+    private let mirror: MirrorWorld
+    private var world: World { mirror.world }
+    /// When the last fault ends.
+    private let calmAt = Box<Ticks>(0)
+    private let command = Box<Task<Void, Never>?>(nil)
+
+    init(_ mirror: MirrorWorld) { self.mirror = mirror }
+
+    func run() throws {
+        for site in mirror.sites {
+            site.replication = UInt8(world.pick(0...2))
+            let offset = world.chance(40) ? world.pick(-7200...7200) * second : 0
+            for machine in site.world.machines { machine.clockOffset = offset }
+        }
+        for _ in 0..<2 { strike(.newVolume, mirror.a) }
+        try disturb(for: 2, [])
+        try mirror.follow()
+        let chosen = Fault.allCases.filter { $0 != .switchover && world.chance(60) }
+        let lasting = chosen.filter { $0 != .deletedVolume }
+        switch world.seed % 4 {
+        case 0: try disturb(for: 30, chosen)
+        case 1:
+            try disturb(
+                for: 30, chosen + Array(repeating: .switchover, count: 1 + chosen.count / 2))
+        case 2: try split(lasting)
+        default: try rollBack(lasting)
+        }
+        try calm()
+        if mirror.primary == nil,
+            let fenced = mirror.sites.first(where: { $0.state.role == .fenced })
+        {
+            try mirror.perform { try await mirror.switchover(to: fenced) }
+        }
+        try converge()
+        guard let standby = mirror.primary.map(mirror.partner) else { return }
+        try mirror.perform { try await mirror.switchover(to: standby) }
+        try disturb(for: 1, [])
+        try calm()
+        try mirror.awaitSync()
+    }
+
+    private func split(_ faults: [Fault]) throws {
+        try disturb(for: world.pick(5...20), faults)
+        mirror.a.cutUntil = world.now + world.pick(0...12) * second
+        try disturb(for: world.pick(0...3), [])
+        (mirror.b.cutUntil, mirror.b.stallUntil, mirror.b.noiseUntil) = (0, 0, 0)
+        try mirror.force(mirror.b)
+        try disturb(for: 8, faults)
+        try calm()
+        try mirror.resolve(mirror.a, keeps: world.chance(80))
+    }
+
+    private func rollBack(_ faults: [Fault]) throws {
+        try disturb(for: 3, [])
+        try calm()
+        let restore = mirror.snapshot(mirror.a)
+        // A version that was replaced within the tolerance for clocks may return.
+        try mirror.run(for: 7 * second)
+        try disturb(for: 8, faults.filter { $0 != .move })
+        restore()
+        try disturb(for: 10, faults)
+    }
+
+    /// Invariant 6: the sites become equal, or status names a dispute that `resolve` ends.
+    private func converge() throws {
+        guard try !mirror.awaitSync(allowingDispute: true),
+            let standby = mirror.primary.map(mirror.partner)
+        else { return }
+        mirror.count(world.seed % 4 == 3 ? "disputes after a rollback" : "needless disputes")
+        try mirror.resolve(standby, keeps: world.chance(60))
+        try mirror.awaitSync()
+    }
+
+    private func calm() throws {
+        try mirror.wait(for: "all changes and commands to end") {
+            command.value == nil && mirror.ledger.versions.reversed().allSatisfy(\.hasEnded)
+        }
+        try mirror.run(for: max(0, max(calmAt.value, mirror.a.cutUntil) - world.now) + 2 * second)
+    }
+
+    private func disturb(for seconds: Int, _ faults: [Fault]) throws {
+        let end = world.now + seconds * second
+        while world.now < end {
+            try mirror.run(for: world.pick(1...400) * millisecond)
+            for site in mirror.sites
+            where site.state.role.servesClients || world.chance(site.state.role == .fenced ? 70 : 5)
+            { sendChange(to: site) }
+            if world.chance(12), let fault = world.pick(from: faults) {
+                strike(fault, mirror.sites[world.pick(0...1)])
+            }
+        }
+    }
+
+    private func sendChange(to site: SimulatedSite) {
+        let catalog = site.world.register.catalog
+        guard let id = world.pick(from: site.liveVolumes.filter { catalog[$0]?.stage != .creating })
+        else { return }
+        // Clients know only the ids that were assigned before a split, or by their own site.
+        let known = mirror.ledger.files.filter { file in
+            guard file.volume == id, let first = mirror.ledger.histories[file]?[0] else {
+                return false
+            }
+            return !first.isLost
+                && (!mirror.ledger.hasSplit || first.site == site.name
+                    || mirror.ledger.contents(of: file, on: site).contains { $0 != nil })
+        }
+        if known.count > 2, world.chance(85), let file = world.pick(from: known) {
+            mirror.send(file, to: site, isDelete: world.chance(30))
+        } else if let file = mirror.assign(in: id, on: site) {
+            mirror.send(file, to: site)
+        }
+    }
+
+    private func strike(_ fault: Fault, _ site: SimulatedSite) {
+        let (cluster, duration) = (
+            site.world, world.pick(100...(world.chance(25) ? 14_000 : 3000)) * millisecond
+        )
+        let (machine, id, end) = (
+            cluster.machines[world.pick(0...2)], world.pick(from: site.liveVolumes) ?? 1,
+            world.now + duration
+        )
+        world.tell(
+            "fault on site \(site.name): \(fault), \(machine.address.host), volume \(id), until \(end)"
+        )
+        mirror.count("faults")
+        if fault != .newVolume { calmAt.value = max(calmAt.value, end + 7 * second) }
+        switch fault {
+        case .cut: site.cutUntil = max(site.cutUntil, end)
+        case .stall: site.stallUntil = end
+        case .noise: site.noiseUntil = end
+        case .killedProcess:
+            guard !mirror.processes.isEmpty else { return }
+            mirror.killProcesses()
+            world.timeline.after(duration) { mirror.startProcess() }
+        case .secondProcess: if mirror.processes.count == 1 { mirror.startProcess() }
+        case .crash, .powerCut:
+            if fault == .crash { machine.crash() } else { machine.cutPower() }
+            machine.start(after: duration)
+        case .freeze: machine.server?.frozenUntil = end
+        case .slowDisk: machine.server?.slowUntil = end
+        case .partition:
+            for node in 0..<Network.nodes where world.chance(60) {
+                cluster.network.block(from: node, to: machine.number, until: end)
+            }
+        case .election:
+            cluster.elect(after: duration / 4, lingering: world.pick(0...2000) * millisecond)
+        case .vacuum: _ = cluster.command(.vacuum, id, machine)
+        case .move: _ = cluster.command(.move, id, machine)
+        case .newVolume:
+            guard site.state.role.servesClients, site.liveVolumes.count < 5 else { return }
+            let (replication, ttl) = (
+                UInt8(world.pick(0...2)), world.chance(25) ? TimeToLive(minutes: 1440) : .none
+            )
+            _ = mirror.spawn { _ = try? await mirror.createVolume(on: site, replication, ttl: ttl) }
+        case .deletedVolume:
+            if site === mirror.primary, site.liveVolumes.count > 1, cluster.submit(.delete, id) {
+                mirror.ledger.deletedVolumes.insert(id)
+            }
+        case .switchover: switchOver(to: site, killedAfter: world.chance(30) ? duration / 2 : nil)
+        }
+    }
+
+    private func switchOver(to site: SimulatedSite, killedAfter delay: Ticks?) {
+        guard command.value == nil, site !== mirror.primary else { return }
+        let task = mirror.spawn {
+            let isDone =
+                (try? await mirror.switchover(to: site, timeout: world.pick(2...12))) != nil
+            mirror.count(isDone ? "switchovers among faults" : "failed switchovers")
+            command.value = nil
+        }
+        command.value = task
+        if let delay { world.timeline.after(delay) { task.cancel() } }
+    }
+}

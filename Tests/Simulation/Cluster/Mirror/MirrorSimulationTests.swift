@@ -1,0 +1,267 @@
+import Allocation
+import Model
+import ReplicaControl
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import Cluster
+
+/// Two clusters and their mirror; `tools/dev/simulate --mirror` chooses other seeds.
+@Suite(.serialized) struct MirrorSimulationTests {
+    @Test func mirrorsHold() {
+        let outcome = ClusterSimulationTests.runChosen(count: 24, .mirrored).1
+        #expect(outcome.failures.map(\.seed) == [])
+        guard outcome.coverage.counts["seeds"] ?? 0 >= 24 else { return }
+        for name in [
+            "copied deletes", "switchovers among faults", "disputes after a rollback",
+            "resolved as copied",
+        ] {
+            #expect(outcome.coverage.counts[name] ?? 0 > 0, "\(name)")
+        }
+    }
+
+    /// Runs a script on a standby that has three files of volume 1; each plant must break its invariant.
+    private func play(
+        replication: UInt8 = 0, ttl: TimeToLive = .none,
+        catching plants: KeyValuePairs<MirrorPlant, Int>,
+        sourceLocation: SourceLocation = #_sourceLocation,
+        _ script: @escaping @Sendable (MirrorWorld, [FileID]) throws -> Void
+    ) {
+        for (plant, invariant) in [(nil, nil)]
+            + plants.map({ (Optional($0.key), Optional($0.value)) })
+        {
+            let violation = Box<Violation?>(nil)
+            // The world runs tasks, and the test's own thread is inside one already.
+            BackgroundThread {
+                violation.value =
+                    MirrorWorld(seed: 1, plant: plant).play { m in
+                        try m.perform { try await m.createVolume(on: m.a, replication, ttl: ttl) }
+                        let files = try (0..<3).map { _ in try m.upload(to: m.a) }
+                        try m.follow()
+                        try m.awaitSync()
+                        try m.run(for: 12 * second)
+                        try script(m, files)
+                    }.violation
+            }.join()
+            let text =
+                "\(plant.map { "planted bug \($0)" } ?? "no bug"): \(violation.value?.description ?? "no violation")"
+            if plant != nil { print(text.prefix(200)) }
+            #expect(
+                violation.value?.invariant == invariant, "\(text)", sourceLocation: sourceLocation)
+        }
+    }
+
+    @Test func aRestoredPrimaryDestroysNothing() {
+        play(catching: [
+            .absenceAlwaysDeletes: 2, .continuitySurvivesRestart: 2, .otherCookieReplaces: 2,
+        ]) { m, files in
+            let restore = m.snapshot(m.a)
+            let lost = try [m.upload(to: m.a), m.upload(to: m.a)]
+            try m.change(files[0], on: m.a)
+            try m.awaitSync()
+            m.a.cutUntil = m.world.now + 6 * second
+            restore()
+            try m.run(for: 5 * second)
+            try m.expect(m.upload(to: m.a).key == lost[0].key)
+            try m.expect(
+                !m.awaitSync(allowingDispute: true) && m.b.status?.findings.disputedFiles == 3)
+            try m.resolve(m.b)
+            try m.awaitSync()
+            try m.expect(m.hasLastVersion(of: lost[1]) && m.hasLastVersion(of: files[0]))
+        }
+    }
+
+    @Test func aVacuumedDeleteArrivesAfterAMove() {
+        play(catching: [.absenceNeverDeletes: 6, .continuityLostInMove: 6, .deleteTakesChunks: 2]) {
+            m, files in
+            m.killProcesses()
+            try m.deleteAndVacuum(files[0], on: m.a)
+            try m.job(.move(from: m.a.world.key(0), to: m.a.world.key(1)))
+            m.startProcess()
+            try m.awaitSync()
+        }
+    }
+
+    @Test func aDisputeHoldsTheLag() {
+        play(catching: [.syncPassesDispute: 1]) { m, files in
+            m.killProcesses()
+            try m.deleteAndVacuum(files[0], on: m.a)
+            m.a.world.machines[0].crash()
+            m.a.world.machines[0].start()
+            m.startProcess()
+            try m.expect(!m.awaitSync(allowingDispute: true))
+            try m.resolve(m.b, keeps: false)
+            try m.awaitSync()
+        }
+    }
+
+    @Test func anAcceptedStaleReplicaDestroysNothing() {
+        play(replication: 2, catching: [.continuitySurvivesAccept: 2]) { m, _ in
+            try m.leaveOnlyAStaleReplica { try m.awaitSync() }
+            m.ledger.versions.last?.isLost = true
+            try m.job(.accept(m.a.world.key(2)))
+            try m.job(.setReplication(.single))
+            try m.expect(!m.awaitSync(allowingDispute: true))
+        }
+    }
+
+    @Test func aStaleReplicaHoldsTheLag() {
+        play(replication: 2, catching: [.excludedSource: 1, .syncPassesUnavailable: 1]) { m, _ in
+            m.killProcesses()
+            try m.leaveOnlyAStaleReplica {}
+            m.startProcess()
+            try m.run(for: 20 * second)
+            try m.expect(m.b.status?.findings.problems.map(\.kind) == [.unavailable])
+        }
+    }
+
+    @Test func theLagHoldsUnderSteadyUploads() {
+        play(catching: [.syncedAtEndOfRound: 1]) { m, _ in
+            for _ in 0..<20 {
+                try m.upload(to: m.a)
+                try m.run(for: 1100 * millisecond)
+                try m.expect(m.b.status?.lag?.ticks ?? .max < 3 * second)
+            }
+        }
+    }
+
+    @Test func aForgottenVolumeStaysAndCanBeGivenBack() {
+        play(catching: [.missingRowIsDeleted: 2]) { m, files in
+            for version in m.ledger.versions { version.isLost = true }
+            m.a.world.machines[0].wipe()
+            try m.run(for: 2 * second)
+            try m.job(.forget)
+            try m.run(for: 8 * second)
+            try m.expect(!m.awaitSync(allowingDispute: true))
+            try m.resolve(m.b)
+            try m.awaitSync()
+            try m.expect(files.allSatisfy(m.hasLastVersion))
+        }
+    }
+
+    @Test func aServerThatMissedTheSwitchoverAcknowledgesNothing() {
+        play(replication: 1, catching: [.onlyCoordinatorChecks: 3]) { m, files in
+            let cluster = m.a.world
+            for node in Network.firstMaster..<Network.nodes {
+                cluster.network.block(from: 0, to: node, until: .max)
+            }
+            try m.perform { try await m.switchover(to: m.b) }
+            try m.run(for: 2 * second)
+            m.send(files[0], to: m.a, server: cluster.machines[0].server)
+            try m.run(for: 5 * second)
+        }
+    }
+
+    @Test func aSwitchoverWaitsForAdmittedChanges() {
+        play(catching: [.fenceBeforeDrain: 3]) { m, files in
+            let version = m.send(files[0], to: m.a, diskTime: 5 * second)
+            try m.perform { try await m.switchover(to: m.b) }
+            try m.run(for: 6 * second)
+            try m.expect(version?.acknowledgedAt != nil)
+        }
+    }
+
+    @Test func aLateCopyUndoesNoNewerOne() {
+        play(catching: [.unconditionalCopy: 2, .conditionAfterFetch: 2]) { m, files in
+            m.b.nextCopyDelay = 20 * second
+            try m.change(files[0], on: m.a)
+            try m.wait(for: "a copy") { m.b.nextCopyDelay == nil }
+            m.killProcesses()
+            try m.change(files[0], on: m.a)
+            m.startProcess()
+            try m.run(for: 25 * second)
+        }
+    }
+
+    @Test func twoForcedSitesAssignDifferentKeys() {
+        play(catching: [.sameKeyBands: 4]) { m, _ in
+            m.killProcesses()
+            let command = m.spawn { try? await m.switchover(to: m.b) }
+            try m.wait(for: "the fence") { m.a.state.role == .fenced }
+            command.cancel()
+            for site in m.sites { try m.force(site) }
+            let files = try m.sites.map(m.upload)
+            m.startProcess()
+            try m.resolve(m.b)
+            try m.awaitSync()
+            try m.expect(files.allSatisfy(m.hasLastVersion))
+        }
+    }
+
+    @Test func theWayBackKeepsUnshippedFilesAndRevivesNone() {
+        play(catching: [.followsWithoutResolve: 2, .resolveIgnoresSync: 5]) { m, files in
+            m.a.cutUntil = .max
+            try m.force(m.b)
+            let unshipped = try m.upload(to: m.a)
+            for site in m.sites { try m.change(files[1], on: site) }
+            try m.deleteAndVacuum(files[0], on: m.b)
+            m.a.cutUntil = 0
+            try m.run(for: 10 * second)
+            try m.resolve(m.a)
+            try m.awaitSync()
+            try m.expect(m.hasLastVersion(of: unshipped) && m.hasLastVersion(of: files[1]))
+        }
+    }
+
+    @Test func aLateCopyExpiresWithItsOriginal() {
+        play(ttl: TimeToLive(minutes: 60), catching: [.copyRestartsTTL: 1]) { m, _ in
+            m.a.cutUntil = m.world.now + 5 * second
+            try m.upload(to: m.a)
+            try m.awaitSync()
+        }
+    }
+}
+
+extension MirrorWorld {
+    fileprivate func expect(_ isMet: Bool, line: Int = #line) throws {
+        guard isMet else {
+            throw World.Unmet(description: "line \(line): \(sites.compactMap(\.status))")
+        }
+    }
+
+    fileprivate func hasLastVersion(of file: FileID) -> Bool {
+        sites.allSatisfy {
+            ledger.contents(of: file, on: $0).contains { $0 === ledger.histories[file]?.last }
+        }
+    }
+
+    fileprivate func change(_ file: FileID, on site: SimulatedSite, isDelete: Bool = false) throws {
+        let version = send(file, to: site, isDelete: isDelete)
+        try wait(for: "an answer") { version?.hasEnded != false }
+        try expect(version?.acknowledgedAt != nil)
+    }
+
+    @discardableResult
+    fileprivate func upload(to site: SimulatedSite) throws -> FileID {
+        guard let file = assign(in: 1, on: site) else {
+            throw World.Unmet(description: "site \(site.name) assigns no id")
+        }
+        try change(file, on: site)
+        return file
+    }
+
+    fileprivate func job(_ request: JobRequest) throws {
+        guard let leader = a.world.leader else { return try expect(false) }
+        try expect(perform { try await Executor(leader).perform(request, for: 1) }.failure == nil)
+    }
+
+    fileprivate func deleteAndVacuum(_ file: FileID, on site: SimulatedSite) throws {
+        try change(file, on: site, isDelete: true)
+        try run(for: 6 * second)
+        _ = site.world.command(.vacuum, 1, site.world.machines[0])
+        try wait(for: "a compaction") { site.world.coverage.counts["compactions"] != nil }
+        try run(for: second)
+    }
+
+    /// Makes an upload that the third replica misses, and then leaves only that replica running.
+    fileprivate func leaveOnlyAStaleReplica(after step: () throws -> Void) throws {
+        let machines = a.world.machines
+        machines[2].crash()
+        try upload(to: a)
+        try step()
+        for machine in machines.prefix(2) { machine.crash() }
+        machines[2].start()
+        try run(for: 5 * second)
+    }
+}

@@ -1,0 +1,233 @@
+import Allocation
+import Mirror
+import Model
+import Platform
+import ReplicaControl
+
+@testable import Cluster
+@testable import Replication
+
+/// One cluster of a mirror, and the faulty link over which the mirror reaches it.
+final class SimulatedSite: SiteAccess, @unchecked Sendable {
+    // Only the world's thread uses it.
+
+    let name: String
+    let world: World
+    unowned let mirror: MirrorWorld
+    /// The replication of the volumes that the mirror creates here.
+    var replication: UInt8 = 0
+    /// Until these times, the link drops all messages, holds them back, or drops and delays some.
+    var cutUntil: Ticks = 0, stallUntil: Ticks = 0, noiseUntil: Ticks = 0
+    /// How long the next copy is under way.
+    var nextCopyDelay: Ticks?
+    private var services: [Int: (server: Server, intake: CopyIntake, feed: ReplicaFeed)] = [:]
+
+    init(_ name: String, _ world: World, _ mirror: MirrorWorld) {
+        (self.name, self.world, self.mirror) = (name, world, mirror)
+        world.site = self
+    }
+
+    var plant: MirrorPlant? { mirror.plant }
+    var state: SiteState { world.register.catalog.site.state }
+
+    var status: MirrorStatus? {
+        world.leader.map {
+            $0.siteMemory.status(
+                $0.catalog.site,
+                .init(
+                    $0.conditions,
+                    wallNanoseconds: LeaderResources(site: self, leader: $0).wallClock))
+        }
+    }
+
+    var liveVolumes: [VolumeID] {
+        world.oracle.ids.filter { world.register.catalog[$0].map { $0.stage != .deleted } ?? false }
+    }
+
+    /// Returns the servers whose replicas must have every acknowledged change.
+    func currentServers(of id: VolumeID) -> [Server] {
+        world.servers(with: id).filter {
+            world.register.catalog[id]?.members.contains($0.machine.directory) == true
+                && $0.status(id)?.isCurrent == true
+        }
+    }
+
+    func end() { services = [:] }
+
+    // MARK: The link
+
+    private func travelTime() -> Ticks? {
+        let isNoisy = world.now < noiseUntil
+        if world.now < cutUntil || isNoisy && world.chance(10) { return nil }
+        return max(0, stallUntil - world.now) + world.pick(
+            5...(isNoisy && world.chance(10) ? 7000 : 60)) * millisecond
+    }
+
+    /// Runs `body` at the far end, even if its caller has given up by then.
+    private func call<R: Sendable>(
+        on server: PeerAddress? = nil, timeout: Ticks = 5 * second, delay: Ticks? = nil,
+        _ body: @escaping @Sendable () async throws -> R
+    ) async throws(StepError) -> R {
+        try await world.timeline.suspend(timeout: timeout) { (respond: @escaping Completion<R>) in
+            let lose = { @Sendable [self] in
+                _ = world.timeline.after(world.pick(1...1500) * millisecond) {
+                    respond(.failure(StepError(.unreachable, "the link broke")))
+                }
+            }
+            let serve = { @Sendable [self] in
+                _ = world.timeline.spawn { [self] in
+                    let result: Result<R, StepError>
+                    do { result = .success(try await body()) } catch {
+                        result = .failure(StepError(error))
+                    }
+                    guard let time = travelTime() else { return lose() }
+                    world.timeline.after(time) { respond(result) }
+                }
+            }
+            guard let time = delay ?? travelTime() else { return lose() }
+            world.timeline.after(time) { [self] in
+                guard let server else { return serve() }
+                guard let running = world.machine(at: server.http).server else { return lose() }
+                running.after(0, orElse: lose, serve)
+            }
+        }
+    }
+
+    private func keeper() throws -> SiteKeeper {
+        guard let leader = world.leader, !leader.hasEnded else {
+            throw StepError(.unreachable, "no leader")
+        }
+        return SiteKeeper(leader, LeaderResources(site: self, leader: leader), leader.siteMemory)
+    }
+
+    private func service(_ address: PeerAddress) throws -> (
+        server: Server, intake: CopyIntake, feed: ReplicaFeed
+    ) {
+        guard let server = world.machine(at: address.http).server else {
+            throw StepError(.unreachable, "no server")
+        }
+        if let known = services[server.machine.number], known.server === server { return known }
+        let intake = CopyIntake(server.host) { [unowned self] copy, volume in
+            await SiteChange(.copy(plant?.rewrite(copy, at: server) ?? copy), self, server, volume)
+                .submit()
+        }
+        let made = (
+            server, intake, ReplicaFeed(server.host, intake) { [world] in Set(world.oracle.ids) }
+        )
+        services[server.machine.number] = made
+        return made
+    }
+
+    // MARK: SiteAccess
+
+    func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
+        async throws(StepError) -> SiteOverview
+    {
+        try await call { [self] in
+            var report = report
+            plant?.rewrite(&report, at: self)
+            var overview = try await keeper().describe(after: cursor, taking: report)
+            plant?.rewrite(&overview, at: self)
+            return overview
+        }
+    }
+
+    func change(_ request: SiteRequest) async throws(StepError) {
+        try await call(timeout: 30 * second) { [self] in
+            world.tell("site \(name) is asked to \(request.change)")
+            if case .deleteVolume(let id) = request.change, request.expected == state {
+                mirror.ledger.checkDeletion(of: id, on: self)
+            }
+            try await keeper().perform(request)
+            for server in world.machines.compactMap(\.server) {
+                server.after(world.pick(1...700) * millisecond) { server.statusChanged() }
+            }
+        }
+    }
+
+    func listChanges(on server: PeerAddress, after cursor: ChangeCursor?) async throws(StepError)
+        -> ServerChanges
+    {
+        try await call(on: server) { [self] in
+            var changes = try service(server).feed.changes(after: cursor)
+            for index in changes.replicas.entries.indices {
+                plant?.rewrite(&changes.replicas.entries[index])
+            }
+            return changes
+        }
+    }
+
+    func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply {
+        try await call(on: server, timeout: 300 * second) { [self] in
+            let server = try service(server).server
+            var reply = try await server.host.read(read)
+            plant?.rewrite(&reply, to: read, at: server)
+            return reply
+        }
+    }
+
+    func copy(_ request: CopyRequest, to server: PeerAddress) async throws(StepError)
+        -> [CopyRequest.Outcome]
+    {
+        do {
+            return try await call(on: server, timeout: 300 * second, delay: nextCopyDelay.take()) {
+                [self] in
+                let service = try service(server)
+                return try await service.intake.take(
+                    plant?.rewrite(request, at: service.server) ?? request)
+            }
+        } catch {
+            mirror.ledger.noteAbandoned(request)
+            throw error
+        }
+    }
+}
+
+/// Stands in for a master's ids and its placement of volumes.
+struct LeaderResources: SiteResources {
+    let site: SimulatedSite
+    let leader: Leader
+
+    private var world: World { site.world }
+    var wallClock: UInt64 {
+        UInt64(World.origin + world.now + world.machines[0].clockOffset) * 1000
+    }
+    var usedIDs: UsedIDs {
+        UsedIDs(volume: world.register.maxVolumeID, key: world.register.keyCeiling - 1)
+    }
+
+    func raise(to ids: UsedIDs) async throws(StepError) {
+        guard leader === world.leader else { throw StepError(.failed, "this master leads no more") }
+        if ids.volume > usedIDs.volume { world.propose(.raiseMaxVolumeID(ids.volume)) }
+        if ids.key > usedIDs.key { world.propose(.raiseKeyCeiling(ids.key)) }
+    }
+
+    /// Skips so few that both sites sometimes create one id.
+    func skipVolumeIDs() async throws(StepError) {
+        try await raise(to: UsedIDs(volume: usedIDs.volume + VolumeID(world.pick(0...5))))
+    }
+
+    func createVolume(_ entry: CatalogEntry) async throws(StepError) {
+        try await create(
+            entry.volume, ttl: entry.ttl, replication: site.replication,
+            among: leader.connectedServers.shuffled(using: &world.generator))
+    }
+
+    func create(
+        _ id: VolumeID, ttl: TimeToLive, replication: UInt8, among servers: [ConnectedServer]
+    ) async throws(StepError) {
+        let info = VolumeInfo(
+            id: id, collection: "", replication: .init(stored: replication), ttl: ttl, diskType: "")
+        let chosen = servers.filter { !leader.volumes(on: $0.key).contains(id) }.prefix(
+            info.replication.copies)
+        guard chosen.count == info.replication.copies else {
+            throw StepError(.refused, "too few servers")
+        }
+        world.oracle.list(id)
+        let job = try? await Executor(leader).perform(
+            .create(info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5)), for: id)
+        guard let job, job.failure == nil else {
+            throw StepError(.refused, "volume \(id) was not created")
+        }
+    }
+}
