@@ -138,6 +138,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not reload its security settings or certificates"
           action: "The previous ones still apply, and a restart may fail. The server's log gives the reason."
+      - alert: WeedMirrorBehind
+        expr: max by (job) (weed_mirror_behind) == 1
+        for: 5m
+        annotations:
+          summary: The standby is further behind than -maxLag, or its first copy is unfinished
+          action: "`weed mirror status` names the cause. Check the link, and `journalctl -u weed-mirror`."
+      - alert: WeedMirrorDiffers
+        expr: max by (job) (weed_mirror_disputed_files + weed_mirror_damaged_files) > 0
+        for: 5m
+        annotations:
+          summary: "The sites differ in {{ $value }} files that the primary may have lost or cannot read"
+          action: "`weed mirror status` names the volumes and the command."
       # These come from `weed backup -metricsFile`, through the textfile collector of the node exporter.
       - alert: WeedBackupTooOld
         expr: time() - weed_backup_last_complete_timestamp_seconds > 2 * 86400

@@ -230,3 +230,19 @@ tests:
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 1m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 3m, exp_samples: []}
+  - name: the standby stays behind, also across an election
+    interval: 1m
+    input_series:
+      - {series: 'weed_mirror_behind{job="m", instance="a"}', values: 0 1 1 stale}
+      - {series: 'weed_mirror_behind{job="m", instance="b"}', values: _x3 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedMirrorBehind", alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedMirrorBehind", alertstate="firing"})', eval_time: 6m, exp_samples: [{value: 1}]}
+  - name: damage keeps a file from the standby
+    interval: 1m
+    input_series:
+      - {series: 'weed_mirror_disputed_files{instance="a"}', values: 0x10}
+      - {series: 'weed_mirror_damaged_files{instance="a"}', values: 0 1x9}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedMirrorDiffers", alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedMirrorDiffers", alertstate="firing"})', eval_time: 6m, exp_samples: [{value: 1}]}

@@ -26,3 +26,4 @@ podSecurityContext: {runAsUser: 1000650000}
 serviceAccountName: default
 trustedProxies: [10.9.0.0/24]
 ingress: {enabled: true, host: files.example, className: nginx, tlsSecret: files}
+mirror: {peer: "a1.example.com:9333,a2.example.com:9333", limitMBps: 20}

@@ -91,7 +91,7 @@ paths:
         "406":
           description: >-
             A parameter is invalid, no volume server has ever joined, or all are full. The message has the reason for each server.
-            If the collection has reached its quota, `cause` is `quota`.
+            If the collection has reached its quota, `cause` is `quota`. On a site that is not the primary, it is `standby`.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "500":
           description: The master cannot write its log.
@@ -136,7 +136,7 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
         "406":
-          description: The collection has reached its quota, and `cause` is `quota`.
+          description: The collection has reached its quota, or the site is not the primary; `cause` is `quota` or `standby`.
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "500":
           description: No volume can take the file, or the volume server failed.
@@ -1954,7 +1954,7 @@ components:
 
     Cause:
       type: string
-      enum: [busy, refused, notFound, invalid, overloaded, failed, unreachable, stale, cancelled, quota]
+      enum: [busy, refused, notFound, invalid, overloaded, failed, unreachable, stale, cancelled, quota, standby]
       description: Why a request was refused or a job has failed. After `refused`, another attempt does not help.
 
     Error:
@@ -2105,6 +2105,29 @@ components:
       properties:
         time: {type: integer, format: int64, description: "The confirmed time, in Unix seconds."}
 
+    MirrorStatus:
+      type: object
+      description: The leader of a site with a mirror reports this, and `weed mirror status -o json` prints it.
+      required: [role, generation]
+      properties:
+        role: {type: string, enum: [none, primary, standby, fenced]}
+        generation: {type: integer, description: Each promotion raises it.}
+        lagSeconds: {type: number, nullable: true, description: The standby has every change that was acknowledged longer ago. Null during the first copy.}
+        maxLagSeconds: {type: integer}
+        pendingVolumeCount: {type: integer, description: The number of volumes that are behind. Each list has at most 100.}
+        pendingVolumes: {type: array, items: {type: integer}}
+        deletedVolumes: {type: array, items: {type: integer}, description: These wait for `-keepDeleted`.}
+        disputedVolumes: {type: array, items: {type: integer}}
+        damagedVolumes: {type: array, items: {type: integer}}
+        disputedFiles: {type: integer, description: The standby keeps these against the primary.}
+        damagedFiles: {type: integer, description: The primary cannot read these for the standby.}
+        problems:
+          type: array
+          items:
+            type: object
+            properties:
+              kind: {type: string, enum: [noProcess, unreachable, otherCluster, noRoom, unavailable]}
+              text: {type: string}
     ClusterReport:
       type: object
       description: The fields from `volumes` on come from the leader only.
@@ -2114,6 +2137,7 @@ components:
         leader: {type: string, description: "The leader's host:port, if one is known."}
         topologyId: {type: string, description: The cluster id.}
         version: {type: string, description: The version of the master that made the report.}
+        mirror: {$ref: "#/components/schemas/MirrorStatus"}
         troubles:
           type: array
           items: {$ref: "#/components/schemas/Trouble"}

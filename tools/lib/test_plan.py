@@ -160,6 +160,7 @@ def full() -> list[Step]:
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
             "browsers": "Tests/System/browsers.py --only tokens,proxies,outages",
             "trees": "TREE_FILES=300 Tests/System/trees.py",
+            "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
             "stored-formats": "Tests/System/stored_formats.py",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -196,7 +197,7 @@ def system() -> list[Step]:
     checks["trees"] = "TREE_FILES=20000 " + checks["trees"]
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
-               "many_volumes", "masters-check", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
+               "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
                "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
@@ -209,7 +210,8 @@ def system() -> list[Step]:
         Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
-        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-cluster",), Lane.BACKGROUND),
+        Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-mirror",), Lane.BACKGROUND),
         Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),

@@ -128,3 +128,17 @@ backup:
   affinity: {}
   podLabels: {}
   podAnnotations: {}
+
+mirror:
+  # The masters of the other site, as host:port with commas. If set, a Deployment runs `weed mirror run`, which must reach all servers of
+  # both sites. Run `weed mirror follow` once; see docs/operations/mirror.md.
+  peer: ""
+  limitMBps: 50
+  keepDeleted: 24h
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}

@@ -18,7 +18,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- $own := index $values (last .) -}}
 {{- $labels := dict "app" (printf "%s-%s" (include "weed.name" (first .)) (last .)) -}}
 {{- $annotations := merge (dict) ($own.podAnnotations | default dict) ($values.podAnnotations | default dict) -}}
-{{- if and $values.metrics.enabled (ne (last .) "backup") -}}
+{{- if and $values.metrics.enabled (has (last .) (list "master" "volume")) -}}
 {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9327") -}}
 {{- end -}}
 labels:
