@@ -4,6 +4,7 @@
     manual     the commands of docs/operations/mirror.md, in their order
     seeded     a standby that starts from a backup
     chunks     a manifest's delete takes no chunks that the primary has kept; headers reach every member
+    drawbacks  a switchover asks before it drops deleted volumes or meets a missing server; a read-only mark is named
     stored     the sites in Tests/Fixtures/mirror open whole, also with new masters
     elections  three masters on each site lose their leaders, under load and during switchovers
     clocks     the standby's clocks are hours ahead or behind; needs cc
@@ -197,6 +198,33 @@ def chunks(lab, files):
     check(not any(path.read_bytes().count(files.request("GET", chunk).body) > 1 for path in b.base.glob("*/*.dat")), "the chunk was copied twice")
 
 
+def drawbacks(lab, files):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(2, flags=["-defaultReplication=001"])
+    fid, = upload(files, 1)
+    upload(Files(a, files.random), 1, "collection=doomed")
+    lab.follow()
+    lab.synced(b, files)
+    b.stop(server := b.servers[0])
+    lab.mirror("promote", b, code=1, says="-yes")
+    b.join(server)
+    a.run("collection delete -yes doomed")
+    lab.synced(b, files)
+    lab.mirror("promote", b, "-dryRun", says="last copy")
+    lab.mirror("promote", b, code=1, says="last copy")
+    a.run("volume mark -readonly", volume := fid.split(",")[0])
+    lab.mirror("promote", b, "-yes")
+    files.cluster = b
+    files.change(fid, b"unshipped")
+    lab.wait("the remedy", lambda: a.run("mirror status", says=f"mark -writable {volume}"))
+    a.run("mirror promote -force -yes")
+    lab.mirror("resolve", b, "-keep", "-dir=resolved", code=1, says="mark -writable")
+    check(len(list(lab.base.glob("resolved/**/*,*"))) == 1, "each attempt has saved the file again")
+    a.run("volume mark -writable", volume)
+    lab.mirror("resolve", b, "-keep", "-dir=resolved", says="1 file copied")
+    lab.synced(b, files)
+
+
 def stored(lab, files):
     a, b = lab.a, lab.b
     subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures/mirror/sites.tar.gz", "-C", lab.base], check=True)
@@ -228,7 +256,7 @@ def elections(lab, files):
                 leader.start()
         lab.synced(new, files)
         upload(files, 3, size=4 << 20)
-        command = lab.spawn(*lab.words("promote", new))
+        command = lab.spawn(*lab.words("promote", new), "-yes")
         lab.wait("the fence", lambda old=old: old.state()["role"] != "primary")
         for leader in [old.leader(), new.leader()]:
             leader.kill()
@@ -297,7 +325,7 @@ def expiry(lab, files):
         check(age < 85 or b.request(b.servers[0].port, f"/{fid}").status != 200, f"{fid} is served after {age:.0f} s")
     check({row["replication"] for row in b.ask("/vol/replicas")["volumes"] if row["collection"] == "short"} == {"001"},
           "the standby ignores its rule")
-    lab.mirror("promote", b)
+    lab.mirror("promote", b, "-yes")
 
 
 def dead_disk(lab, files):
@@ -324,7 +352,7 @@ def dead_disk(lab, files):
                 lab.await_sync(lab.b)
             upload(files, 20)
         lab.synced(lab.b, files)
-        lab.mirror("promote", lab.b)
+        lab.mirror("promote", lab.b, "-yes")
 
 
 def filer(lab, files):
@@ -355,5 +383,5 @@ def filer(lab, files):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror", __doc__, [manual, seeded, chunks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
+    run_scenarios("mirror", __doc__, [manual, seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
                   lambda lab, generator: Files(lab.a, generator))

@@ -2112,7 +2112,7 @@ components:
       properties:
         role: {type: string, enum: [none, primary, standby, fenced]}
         generation: {type: integer, description: Each promotion raises it.}
-        lagSeconds: {type: number, nullable: true, description: The standby has every change that was acknowledged longer ago. Null during the first copy.}
+        lagSeconds: {type: number, nullable: true, description: The standby has every change that was acknowledged longer ago. Null until it has all volumes.}
         maxLagSeconds: {type: integer}
         pendingVolumeCount: {type: integer, description: The number of volumes that are behind. Each list has at most 100.}
         pendingVolumes: {type: array, items: {type: integer}}

@@ -12,7 +12,7 @@ package enum CatalogAccess: Sendable, Equatable {
 
 /// The fields of the health report (`/cluster/report`) about unavailable and diverged volumes.
 struct HealthSummary: Decodable, Sendable {
-    struct Issue: Decodable { var effect: String? }
+    struct Issue: Decodable { var effect, title: String? }
 
     var isLeader: Bool
     var troubles: [Issue]
@@ -91,6 +91,13 @@ extension AdminSession {
         ClientFailure(
             "the leader runs with -disableHttp, and this command needs its HTTP API: restart the "
                 + "masters without that flag, and restrict access with -whiteList")
+    }
+
+    /// Returns the titles of the health issues that make requests fail, or put files at risk.
+    package func seriousTroubles() async throws(ClientFailure) -> [String] {
+        let troubles = try await healthSummary()?.troubles ?? []
+        return troubles.filter { ["unreadable", "atRisk", "unwritable"].contains($0.effect) }
+            .compactMap(\.title)
     }
 
     /// Fetches the leader's health report, or returns `nil` for SeaweedFS.

@@ -106,6 +106,7 @@ package struct MirrorProcess {
         report(nil)
         for index in [0, 1] {
             reports[index].syncedAt = follower?.syncedAt.map(sites[index].leaderTime)
+            reports[index].lacksOldFiles = follower?.lacksOldFiles == true
             reports[index].partnerIDs = sites[1 - index].overview.ids
         }
         reports[standby].fence = follower?.passedFence ?? 0

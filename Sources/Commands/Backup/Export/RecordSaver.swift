@@ -11,6 +11,9 @@ package final class RecordSaver {
     /// The pieces of a large record that have arrived so far.
     private var spool: (any DiskFile)?
 
+    /// The files of the latest volume, which another attempt at that volume sends again.
+    private var saved: (volume: VolumeID, files: Set<[UInt64]>) = (0, [])
+
     package init(directory: String) throws(ClientFailure) {
         target = try DirectoryTarget(directory)
     }
@@ -34,8 +37,12 @@ package final class RecordSaver {
         guard let needle = try record?.read() else {
             throw ClientFailure("a record has no valid header")
         }
+        if saved.volume != volume { saved = (volume, []) }
+        let version = [needle.id, UInt64(needle.cookie), UInt64(needle.checksum), piece.length]
+        guard !saved.files.contains(version) else { return }
         try save(
             needle, as: FileID(volume: volume, key: needle.id, cookie: needle.cookie), in: folder)
+        saved.files.insert(version)
     }
 
     private func save(_ needle: StoredNeedle, as id: FileID, in folder: String) throws {

@@ -1,6 +1,8 @@
+internal import AdminClient
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
+internal import Glibc
 internal import Log
 internal import Mirror
 internal import Model
@@ -97,6 +99,29 @@ struct PromoteCommand: Previewable {
         guard timeout.seconds > 0 else { throw UsageError("-timeout must be at least 1s") }
     }
 
+    /// Returns what speaks against a switchover to this standby, if anything.
+    private func drawbacks(_ site: RemoteSite) throws -> String? {
+        let status = try site.status()
+        guard status.state.role == .standby else { return nil }
+        // Only the gRPC ports have to be within reach.
+        var all =
+            (try? AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.seriousTroubles()
+            }) ?? []
+        if !status.findings.deletedVolumes.isEmpty {
+            all.append(
+                "it would drop the last copy of deleted volume \(status.findings.deletedVolumes.listed(20)), "
+                    + "which `weed mirror resolve -keep` gives back")
+        }
+        return all.isEmpty ? nil : all.joined(separator: "; ")
+    }
+
+    private func confirm(_ text: String, _ site: RemoteSite) throws {
+        try Confirmation.ask(
+            Terminal.line("\(site.name): \(text)"), to: "promote it anyway",
+            otherwise: "nothing was changed", isGiven: isConfirmed)
+    }
+
     private func switchover(_ environment: LiveMirror) throws -> Switchover {
         Switchover(
             to: RemoteSite(admin.masters), from: try peer.site(),
@@ -112,7 +137,8 @@ struct PromoteCommand: Previewable {
             }
         } else if try !LiveMirror().run({ try await switchover($0).check() }) {
             preview.add(site.name) {
-                "would become the primary, and \(try peer.site().name) its standby, without loss"
+                "would become the primary, and \(try peer.site().name) its standby, "
+                    + (try drawbacks(site).map { "but: \($0)" } ?? "without loss")
             }
         }
     }
@@ -122,9 +148,7 @@ struct PromoteCommand: Previewable {
         if isForced {
             let status = try site.statusInMirror()
             if status.state.role != .primary {
-                try Confirmation.ask(
-                    "\(site.name): \(status.shortfall)", to: "promote it anyway",
-                    otherwise: "nothing was changed", isGiven: isConfirmed)
+                try confirm(status.shortfall, site)
                 try LiveMirror().run { try await SiteRoles(site, $0).force() }
                 Terminal.error(
                     "weed: warning: \(status.shortfall); run `weed mirror resolve` when the other site returns",
@@ -132,7 +156,15 @@ struct PromoteCommand: Previewable {
             }
         } else {
             let isStopped = Atomic(false)
-            try InterruptCleanup.finishing(stop: { isStopped.store(true, ordering: .relaxed) }) {
+            let hasBegun = Atomic(false)
+            @Sendable func stop() {
+                // At the prompt, there is nothing to undo.
+                if !hasBegun.load(ordering: .relaxed) { _exit(1) }
+                isStopped.store(true, ordering: .relaxed)
+            }
+            try InterruptCleanup.finishing(stop: stop) {
+                if !isConfirmed, let text = try drawbacks(site) { try confirm(text, site) }
+                hasBegun.store(true, ordering: .relaxed)
                 try LiveMirror().run {
                     try await switchover($0).run { isStopped.load(ordering: .relaxed) }
                 }
@@ -198,7 +230,7 @@ extension MirrorStatus {
             return "it lacks whatever the other site has changed as the primary"
         }
         return lag == nil
-            ? "its first copy is unfinished, so it may lack any file"
+            ? "its copy is unfinished, so it may lack any file"
             : "it may lack the changes of the last \(lagText)"
     }
 }

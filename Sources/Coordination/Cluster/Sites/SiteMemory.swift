@@ -72,8 +72,11 @@ package final class SiteMemory: Sendable {
                 return false
             }
             heard.leaseEnd = now.monotonic + MirrorReport.lease
-            if let synced = report.syncedAt, synced.term == term, synced.time <= now.monotonic,
-                heard.isInherited || heard.syncedAt ?? synced.time < synced.time
+            if report.lacksOldFiles {
+                (heard.syncedAt, heard.isInherited) = (nil, false)
+            } else if let synced = report.syncedAt, synced.term == term,
+                synced.time <= now.monotonic,
+                heard.isInherited || heard.syncedAt ?? synced.time <= synced.time
             {
                 (heard.syncedAt, heard.isInherited) = (synced.time, false)
             }
@@ -88,11 +91,11 @@ package final class SiteMemory: Sendable {
 
     /// Returns the record with the latest time of a sync.
     func updating(_ record: SiteRecord, _ now: Now) -> SiteRecord {
-        guard let synced = withHeard(record, now, { $0.isInherited ? nil : $0.syncedAt }) else {
-            return record
-        }
+        let heard = withHeard(record, now) { $0 }
+        guard !heard.isInherited else { return record }
         var record = record
-        let lag = UInt64(max(0, (now.monotonic - synced) / .microseconds(1)))
+        let lag =
+            heard.syncedAt.map { UInt64(max(0, (now.monotonic - $0) / .microseconds(1))) } ?? .max
         record.syncedAt = now.wallMicros - min(now.wallMicros, lag)
         return record
     }

@@ -18,6 +18,10 @@ struct Follower {
     /// The longest pause between two comparisons of a volume with disputed or damaged files.
     private static let longestRecheck = Duration.seconds(3600)
 
+    private static let roomRemedy =
+        "; there, add servers, move volumes off full disks (`weed volume move`), "
+        + "or choose the disk type and replication (`weed collection set`)"
+
     /// A volume that is not settled.
     private struct Watch {
         /// The standby has the volume's changes from before this time.
@@ -28,6 +32,8 @@ struct Follower {
         var reached: Duration?
         /// The replicas that a task under way depends on, and since when one has been missing.
         var task: (replicas: [OpenID], missingSince: Duration?)?
+        var promise: LagPromise?
+        var lacksOldFiles = false
         var startedAt = Duration.zero
         var retryAt: Duration?
         var problem: (kind: MirrorFindings.Problem.Kind, text: String, since: Duration)?
@@ -37,7 +43,9 @@ struct Follower {
         /// The number of files in a volume that only the standby has.
         var orphans: UInt64 = 0
 
-        mutating func reach(_ time: Duration) { (syncedAt, trustedAt, problem) = (time, time, nil) }
+        mutating func reach(_ time: Duration) {
+            (syncedAt, trustedAt, problem, lacksOldFiles) = (time, time, nil, false)
+        }
 
         mutating func note(_ kind: MirrorFindings.Problem.Kind, _ text: String, at time: Duration) {
             problem = (kind, text, problem?.since ?? time)
@@ -79,6 +87,8 @@ struct Follower {
         return fence.generation
     }
 
+    var lacksOldFiles: Bool { watched.values.contains(where: \.lacksOldFiles) }
+
     func stop() { tasks.cancelAll() }
 
     mutating func take(_ round: Round) {
@@ -106,6 +116,7 @@ struct Follower {
     /// Takes the result of the volume's task; returns `false` while there is a task without one.
     private mutating func collect(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
         guard let task = watch.task else { return true }
+        if watch.promise?.isBroken == true { watch.lacksOldFiles = true }
         let now = round.startedAt
         guard let result = tasks.takeResult(of: id, before: now) else {
             // A call to a server that has vanished would otherwise last until its long timeout.
@@ -123,7 +134,7 @@ struct Follower {
             if now - watch.startedAt > Self.patience * 12 { watch.problem = nil }
             return false
         }
-        watch.task = nil
+        (watch.task, watch.promise) = (nil, nil)
         switch result {
         case .success(.changedCatalog): watch.problem = nil
         case .success(.counted(let files)):
@@ -133,8 +144,8 @@ struct Follower {
         case .failure(let error):
             let isFull = error.kind == .refused
             let text =
-                "volume \(id) is not copied: \(error)"
-                + (isFull ? "; add disks or servers to \(standby.site.name)" : "")
+                "volume \(id) is not copied to \(standby.site.name): \(error)"
+                + (isFull ? Self.roomRemedy : "")
             watch.note(
                 isFull ? .noRoom : error.kind == .unreachable ? .unreachable : .unavailable, text,
                 at: now)
@@ -171,6 +182,7 @@ struct Follower {
                 dropIfEmpty(targets[0], &watch, round)
             }
         case (.open(let row, let sources), _) where sources[0].digest.files > 0:
+            if progress[id] != nil { watch.lacksOldFiles = true }
             (progress[id], watch.trustedAt) = (nil, now)
             request(.createVolume(row), id, &watch, round)
         default:
@@ -207,13 +219,14 @@ struct Follower {
             if isClean { return true }
         }
         func start(from cursor: SourceCursor?) -> Bool {
+            watch.promise = LagPromise(round)
             let pass = VolumePass(
                 FileCopier(
                     stream: RecordStream(source, throttle), target: targets[0],
                     generation: standbyState.generation),
                 from: cursor, remainder: remainder,
                 trustedAt: later(watch.trustedAt, round.standby.trustedAt(with: round.source)),
-                lease: lease)
+                lease: lease, promise: watch.promise)
             return self.start(
                 id, &watch, round, using: [source, targets[0]], isHeavy: cursor == nil
             ) { () throws(StepError) in

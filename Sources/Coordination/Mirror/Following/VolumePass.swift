@@ -38,6 +38,7 @@ struct VolumePass: Sendable {
     private var copier: FileCopier
     private let trustedAt: Duration?
     private let lease: Lease
+    private let promise: LagPromise?
     /// Where to go on from; without a cursor, the pass compares the replicas.
     private(set) var cursor: SourceCursor?
     private(set) var remainder: Remainder
@@ -46,10 +47,10 @@ struct VolumePass: Sendable {
 
     init(
         _ copier: FileCopier, from cursor: SourceCursor?, remainder: Remainder,
-        trustedAt: Duration?, lease: Lease
+        trustedAt: Duration?, lease: Lease, promise: LagPromise?
     ) {
         (self.copier, self.cursor, self.remainder) = (copier, cursor, remainder)
-        (self.trustedAt, self.lease) = (trustedAt, lease)
+        (self.trustedAt, self.lease, self.promise) = (trustedAt, lease, promise)
     }
 
     private var source: SiteReplica { copier.stream.source }
@@ -73,6 +74,7 @@ struct VolumePass: Sendable {
         if cursor == nil {
             (cursor, remainder) = (SourceCursor(endOf: source), Remainder())
             try await source.forEachDifference(from: copier.target) { rows throws(StepError) in
+                try await promise?.check(rows, on: source, environment)
                 try await follow(rows.map { ($0.key, $0.own?.content) })
             }
         }

@@ -29,6 +29,12 @@ package final class ReplicaFeed: Sendable {
         var changes = ServerChanges()
         // A fence covers only the digests that are read after it, and after the drain.
         changes.site = host.site.stored
+        // A server whose disks have all failed can store no role, but takes no change either.
+        if case let obeyed = host.site.obeyed, obeyed != changes.site,
+            host.knownVolumes.allSatisfy({ host.environment.volume($0) == nil })
+        {
+            changes.site = obeyed
+        }
         guard let cursor else { return changes }
         changes.replicas = state.withLock { state in
             let busy = Set(host.site.drainingVolumes() + intake.busyVolumes)

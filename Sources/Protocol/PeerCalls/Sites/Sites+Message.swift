@@ -52,7 +52,7 @@ extension MasterPb_DescribeSiteRequest {
         (process, pair, fence) = (report.process, report.pair, report.fence)
         if let time = report.syncedAt { (term, syncedAt) = (time.term, time.time.micros) }
         (maxVolumeID, maxFileKey) = (report.partnerIDs.volume, report.partnerIDs.key)
-        findings = .init(report.findings)
+        (findings, lacksOldFiles) = (.init(report.findings), report.lacksOldFiles)
     }
 
     package var report: MirrorReport? {
@@ -61,6 +61,7 @@ extension MasterPb_DescribeSiteRequest {
         (report.pair, report.fence, report.findings) = (pair, fence, findings.decoded)
         if hasSyncedAt { report.syncedAt = LeaderTime(term: term, time: .microseconds(syncedAt)) }
         report.partnerIDs = UsedIDs(volume: maxVolumeID, key: maxFileKey)
+        report.lacksOldFiles = lacksOldFiles
         return report
     }
 }

@@ -42,6 +42,8 @@ package struct MirrorReport: Sendable {
     package var syncedAt: LeaderTime?
     /// The generation in which the primary is fenced, once the standby has all its changes; or 0.
     package var fence: UInt64 = 0
+    /// Whether the standby lacks changes from before an earlier `syncedAt`, so that the lag is unknown.
+    package var lacksOldFiles = false
     package var partnerIDs = UsedIDs()
     package var findings = MirrorFindings()
 
@@ -51,7 +53,7 @@ package struct MirrorReport: Sendable {
 /// The state of a mirror, as one site shows it to operators.
 package struct MirrorStatus: Sendable {
     package var state = SiteState()
-    /// The standby has every change that was acknowledged longer ago; `nil` during the first copy.
+    /// The standby has every change that was acknowledged longer ago; `nil` until it has all volumes.
     package var lag: Duration?
     package var maxLagSeconds: UInt64 = 0
     package var findings = MirrorFindings()

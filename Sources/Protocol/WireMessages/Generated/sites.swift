@@ -108,6 +108,7 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
     public var hasFindings: Bool { _findings != nil }
     public mutating func clearFindings() { _findings = nil }
     private var _findings: MasterPb_MirrorFindings?
+    public var lacksOldFiles = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -121,6 +122,7 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
         case 7: try reader.read(&maxVolumeID)
         case 8: try reader.read(&maxFileKey)
         case 9: try reader.read(&_findings)
+        case 10: try reader.read(&lacksOldFiles)
         default: reader.keep()
         }
     }
@@ -134,6 +136,7 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
         writer.write(7, maxVolumeID)
         writer.write(8, maxFileKey)
         writer.write(9, _findings)
+        writer.write(10, lacksOldFiles)
     }
 }
 

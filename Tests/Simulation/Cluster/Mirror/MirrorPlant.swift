@@ -11,7 +11,7 @@ import Synchronization
 enum MirrorPlant: CaseIterable {
     case absenceAlwaysDeletes, absenceNeverDeletes
     case continuitySurvivesRestart, continuitySurvivesAccept, continuityLostInMove
-    case syncedAtEndOfRound, syncPassesDispute, syncPassesUnavailable
+    case syncedAtEndOfRound, syncPassesDispute, syncPassesUnavailable, lagSurvivesLoss
     case excludedSource, missingRowIsDeleted
     case onlyCoordinatorChecks, fenceBeforeDrain
     case unconditionalCopy, conditionAfterFetch
@@ -34,6 +34,7 @@ enum MirrorPlant: CaseIterable {
         guard let findings = report?.findings, let leader = site.world.leader else { return }
         let now = LeaderTime(term: leader.siteMemory.term, time: leader.conditions.now)
         switch self {
+        case .lagSurvivesLoss: report?.lacksOldFiles = false
         case .syncedAtEndOfRound where findings.pendingCount == 0: report?.syncedAt?.time = now.time
         case .syncPassesDispute where findings.disputedFiles > 0,
             .syncPassesUnavailable where findings.problems.contains { $0.kind == .unavailable }:

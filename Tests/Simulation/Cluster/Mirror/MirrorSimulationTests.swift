@@ -140,6 +140,31 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aStandbyThatLostFilesClaimsNoLag(_ isRolledBack: Bool) {
+        play(catching: [.lagSurvivesLoss: 1]) { m, _ in
+            let machine = m.b.world.machines[m.b.world.holders(of: 1)[0]]
+            machine.takeBackup()
+            let file = try m.upload(to: m.a)
+            try m.run(for: 10 * second)
+            // No lag can be true between the loss and the round that sees it.
+            (m.ledger.hasSplit, m.b.nextCopyDelay) = (true, 30 * second)
+            if isRolledBack {
+                machine.backup.map(machine.restore)
+            } else {
+                m.b.world.submit(.delete, 1)
+            }
+            machine.start()
+            try m.run(for: 5 * second)
+            m.ledger.hasSplit = false
+            m.b.world.elect(after: 0)
+            try m.run(for: 5 * second)
+            try m.force(m.b)
+            try m.resolve(m.a)
+            try m.awaitSync()
+            try m.expect(m.hasLastVersion(of: file))
+        }
+    }
+
     @Test func aServerThatMissedTheSwitchoverAcknowledgesNothing() {
         play(replication: 1, catching: [.onlyCoordinatorChecks: 3]) { m, files in
             let cluster = m.a.world
