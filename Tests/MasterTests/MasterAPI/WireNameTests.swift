@@ -40,6 +40,7 @@ import Testing
         expect(DrainState.self, "running stuck done away stopped")
         expect(
             CauseName.self,
-            "busy refused notFound invalid overloaded failed unreachable stale cancelled quota")
+            "busy refused notFound invalid overloaded failed unreachable stale cancelled quota standby"
+        )
     }
 }
