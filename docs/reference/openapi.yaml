@@ -2121,13 +2121,14 @@ components:
         damagedVolumes: {type: array, items: {type: integer}}
         disputedFiles: {type: integer, description: The standby keeps these against the primary.}
         damagedFiles: {type: integer, description: The primary cannot read these for the standby.}
-        problems:
-          type: array
-          items:
-            type: object
-            properties:
-              kind: {type: string, enum: [noProcess, unreachable, otherCluster, noRoom, unavailable]}
-              text: {type: string}
+        problems: {type: array, items: {$ref: "#/components/schemas/MirrorProblem"}}
+
+    MirrorProblem:
+      type: object
+      properties:
+        kind: {type: string, enum: [noProcess, unreachable, otherCluster, noRoom, unavailable]}
+        text: {type: string}
+
     ClusterReport:
       type: object
       description: The fields from `volumes` on come from the leader only.
