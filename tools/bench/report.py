@@ -108,15 +108,11 @@ def headlines(run):
     def rates(title):
         return [number(run["rows"][title][side]["median"]) for side in ("weed", "SeaweedFS")]
 
-    def defaults(title):
-        ours, theirs = rates(title)
-        return [f"{ours} synced", f"{theirs} unsynced"]
-
-    ours, theirs = defaults("1 KB write")
     version = re.search(r"\d+\.\d+", run["versions"]["SeaweedFS"])[0]
     return table(["Workload", "weed", f"SeaweedFS {version}"], [
         ["1 KB cached reads per second", *rates("1 KB read")],
-        ["1 KB writes per second", ours, f"{rates('1 KB write, both sync')[1]} synced, {theirs} (its default)"],
+        ["1 KB synced writes per second (weed's default)", *rates("1 KB write, both sync")],
+        ["1 KB unsynced writes per second (SeaweedFS's default)", *rates("1 KB write, neither syncs")],
         ["Memory after the benchmark", *(f"{number(run['memory_mb'][side])} MB" for side in ("weed", "SeaweedFS"))]])
 
 
