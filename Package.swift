@@ -59,7 +59,8 @@ let package = Package(
         cold(
             "Commands/Program",
             [
-                "Access", "AdminClient", "Backup", "Bytes", "CRuntime", "ClusterClient",
+                "Access", "AdminClient", "Allocation", "Backup", "Bytes", "CRuntime",
+                "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
                 "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
                 "Needles",

@@ -8,6 +8,8 @@ struct SiteReplica: ReplicaReader {
     let server: PeerAddress
     let entry: ReplicaEntry
 
+    var name: String { "\(server)" }
+
     var digest: ReplicaDigest { entry.digest ?? ReplicaDigest() }
 
     var bytesPerFile: UInt64 { entry.end.offset / max(1, digest.files) }

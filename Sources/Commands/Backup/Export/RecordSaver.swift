@@ -7,6 +7,9 @@ package import ReplicaControl
 
 /// Saves raw records from a replica as files that are named by their ids.
 package final class RecordSaver {
+    /// Beyond this many files of a volume, another attempt may save a file under a second name.
+    private static let rememberedLimit = 1 << 20
+
     private let target: DirectoryTarget
     /// The pieces of a large record that have arrived so far.
     private var spool: (any DiskFile)?
@@ -37,7 +40,9 @@ package final class RecordSaver {
         guard let needle = try record?.read() else {
             throw ClientFailure("a record has no valid header")
         }
-        if saved.volume != volume { saved = (volume, []) }
+        if saved.volume != volume || saved.files.count >= Self.rememberedLimit {
+            saved = (volume, [])
+        }
         let version = [needle.id, UInt64(needle.cookie), UInt64(needle.checksum), piece.length]
         guard !saved.files.contains(version) else { return }
         try save(

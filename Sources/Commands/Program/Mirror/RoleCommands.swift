@@ -1,4 +1,5 @@
 internal import AdminClient
+internal import Allocation
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
@@ -28,7 +29,8 @@ struct FollowCommand: Previewable {
     init(_ flags: FlagReader) {
         (admin, peer) = (AdminFlags(flags, isDestructive: true), PeerFlag(flags))
         maxLag = Period(
-            flags, "maxLag", default: 60, "The lag above which both sites are unhealthy.")
+            flags, "maxLag", default: SiteRecord.defaultMaxLagSeconds,
+            "The lag above which both sites are unhealthy.")
         isSeeded = flags.commandLineOnly {
             $0.isOn("seeded", "This cluster holds a restored backup of the primary.")
         }
@@ -103,11 +105,16 @@ struct PromoteCommand: Previewable {
     private func drawbacks(_ site: RemoteSite) throws -> String? {
         let status = try site.status()
         guard status.state.role == .standby else { return nil }
-        // Only the gRPC ports have to be within reach.
-        var all =
-            (try? AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+        var all: [String] = []
+        do {
+            all = try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.seriousTroubles()
-            }) ?? []
+            }
+        } catch {
+            // Only the gRPC ports have to be within reach.
+            Terminal.error(
+                "weed: warning: the health of \(site.name) was not checked: \(error)", .warning)
+        }
         if !status.findings.deletedVolumes.isEmpty {
             all.append(
                 "it would drop the last copy of deleted volume \(status.findings.deletedVolumes.listed(20)), "

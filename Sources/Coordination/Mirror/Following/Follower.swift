@@ -165,6 +165,7 @@ struct Follower {
         case (.deleted(let row), .open(let own, _)) where row.matches(own),
             (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
             (progress[id], watch.deletedAt, watch.syncedAt) = (nil, deletedAt ?? now, now)
+            watch.lacksOldFiles = false
             if round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted {
                 request(.deleteVolume(id), id, &watch, round)
             }
@@ -174,7 +175,7 @@ struct Follower {
         case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
             return follow(id, from: sources, to: targets, &watch, round)
         case (_, .open(let own, let targets)):
-            progress[id] = nil
+            (progress[id], watch.lacksOldFiles) = (nil, false)
             watch.orphans = own.ttl.isNone ? targets.map(\.digest.files).max() ?? 0 : orphans
             if watch.orphans == 0
                 || !own.ttl.isNone && now >= (watch.comparedAt ?? now) + Self.patience * 12
@@ -182,7 +183,8 @@ struct Follower {
                 dropIfEmpty(targets[0], &watch, round)
             }
         case (.open(let row, let sources), _) where sources[0].digest.files > 0:
-            if progress[id] != nil { watch.lacksOldFiles = true }
+            // A volume with a TTL may just have expired there first; its comparison will tell.
+            if progress[id] != nil, row.ttl.isNone { watch.lacksOldFiles = true }
             (progress[id], watch.trustedAt) = (nil, now)
             request(.createVolume(row), id, &watch, round)
         default:

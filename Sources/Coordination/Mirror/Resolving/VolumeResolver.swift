@@ -109,6 +109,8 @@ struct VolumeResolver {
             (outcome.damaged, undone) = (unreadable, Set(unreadable))
             if let primary {
                 let given = chosen(.copied, .deleted)
+                // The primary's least damaged replica is read. What even that one cannot give is
+                // replaced unsaved, because an intact version is better than none.
                 _ = try await save(
                     given.filter { theirs.file($0) != nil }, from: primary, isPrimary: true)
                 outcome.add(

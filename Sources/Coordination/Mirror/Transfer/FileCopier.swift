@@ -87,9 +87,3 @@ struct FileCopier: Sendable {
         return outcome
     }
 }
-
-extension ReplicaDigest {
-    func adding(_ other: ReplicaDigest) -> ReplicaDigest {
-        ReplicaDigest(sum: sum &+ other.sum, files: files &+ other.files)
-    }
-}

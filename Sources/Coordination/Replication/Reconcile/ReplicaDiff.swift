@@ -4,6 +4,8 @@ package import ReplicaControl
 
 /// Answers queries about one replica, wherever that is.
 package protocol ReplicaReader: Sendable {
+    /// The replica's server, for messages.
+    var name: String { get }
     func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply
 }
 
@@ -11,6 +13,8 @@ package protocol ReplicaReader: Sendable {
 private struct MemberReader: ReplicaReader {
     let access: ReplicaAccess
     let peer: ReplicaPeer?
+
+    var name: String { peer.map { "\($0.address)" } ?? "this server" }
 
     func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply {
         if let peer { return try await access.read(query, from: peer) }
@@ -100,7 +104,7 @@ package struct ReplicaDiff {
     private mutating func compareRanges() async throws(StepError) {
         let ranges = try await own.read(.digests(suspect)).ranges
         guard let last = ranges.last?.keys.upperBound else {
-            throw StepError(.failed, "a replica sent no digests")
+            throw StepError(.failed, "\(own.name) sent no digests")
         }
         suspect = suspect.compactMap { $0.lowerBound > last ? $0 : $0.after(last) }
         differing = try await differences(among: ranges)
@@ -136,7 +140,7 @@ package struct ReplicaDiff {
         for peer in peers {
             let keys = try await read(.keys(range), from: peer).keys
             guard keys.allSatisfy({ range.contains($0.key) }) else {
-                throw StepError(.failed, "a replica listed keys that were not asked for")
+                throw StepError(.failed, "\(peer.name) listed keys that were not asked for")
             }
             others.append(keys)
         }

@@ -111,7 +111,7 @@ struct ReplicaSource {
             from: range.lowerBound, through: range.upperBound, limit: limit)
         var digest = ReplicaDigest()
         for state in states where !state.isDeleted {
-            digest.add(ReplicaDigest(sum: state.digestTerm, files: 1))
+            digest = digest.adding(ReplicaDigest(sum: state.digestTerm, files: 1))
         }
         let last = states.count == limit ? states[limit - 1].key : range.upperBound
         return RangeDigest(keys: range.lowerBound...last, digest: digest)
@@ -151,13 +151,13 @@ struct ReplicaSource {
         if parts.first?.keys.lowerBound == range.keys.lowerBound,
             parts.last?.keys.upperBound == range.keys.upperBound
         {
-            for part in parts { total.add(part.digest) }
+            for part in parts { total = total.adding(part.digest) }
             return total != range.digest
         }
         var rest: ClosedRange<NeedleKey>? = range.keys
         while let keys = rest, total.files <= range.digest.files {
             let part = try digest(of: keys, limit: PeerRead.keyLimit)
-            total.add(part.digest)
+            total = total.adding(part.digest)
             rest = keys.after(part.keys.upperBound)
         }
         return total != range.digest
@@ -211,13 +211,6 @@ struct ReplicaSource {
 extension RangeDigest {
     fileprivate init(_ section: SectionDigest) {
         self.init(keys: section.keys, digest: ReplicaDigest(sum: section.sum, files: section.files))
-    }
-}
-
-extension ReplicaDigest {
-    fileprivate mutating func add(_ other: ReplicaDigest) {
-        sum &+= other.sum
-        files &+= other.files
     }
 }
 

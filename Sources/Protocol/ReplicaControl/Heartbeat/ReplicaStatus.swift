@@ -120,4 +120,8 @@ package struct ReplicaDigest: Sendable, Hashable {
         self.sum = sum
         self.files = files
     }
+
+    package func adding(_ other: ReplicaDigest) -> ReplicaDigest {
+        ReplicaDigest(sum: sum &+ other.sum, files: files &+ other.files)
+    }
 }
