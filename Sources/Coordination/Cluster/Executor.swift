@@ -259,7 +259,7 @@ package struct Executor: Sendable {
         for start in stride(from: 0, to: encoded.count, by: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ -> [VolumeID] in
                 encoded[start...].prefix(Scheduler.pageLimit).filter {
-                    ReplicaSet($0, in: map)?.bases.allSatisfy(\.missing.isEmpty) == false
+                    ReplicaSet($0, in: map)?.shardSets.allSatisfy(\.missing.isEmpty) == false
                 }
             }
             guard let page else { throw Executor.lostLeadership }

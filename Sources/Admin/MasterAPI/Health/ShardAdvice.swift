@@ -38,7 +38,7 @@ struct ShardAdvice {
 
     var damaged: HealthIssue? {
         issue(.shardDamaged, "damaged shards") { set in
-            set.bases.flatMap(\.damaged)
+            set.shardSets.flatMap(\.damaged)
                 .map { "shard \($0.status.id.number) in \($0.path) of \($0.server.url)" }.listed(8)
         } remedy: {
             "Reads use the other shards, from which these are rebuilt automatically. Check the disks."
@@ -48,7 +48,7 @@ struct ShardAdvice {
 
     var misplaced: HealthIssue? {
         issue(.shardsMisplaced, "too many shards in one server, rack or data center") { set in
-            set.bases.map { "\($0.encoding.ratio), with \(Self.holders($0.copies))" }.listed()
+            set.shardSets.map { "\($0.encoding.ratio), with \(Self.holders($0.copies))" }.listed()
         } remedy: {
             "They are moved automatically once enough servers have room."
                 + option(.shardsMisplaced, "To go on with the servers that are there")
@@ -58,7 +58,7 @@ struct ShardAdvice {
     var underProtected: HealthIssue? {
         issue(.underProtected, "thin replicas that survive fewer losses than the shards") { set in
             "it survives the loss of \(set.protection), and its shards that of "
-                + set.bases.map(\.protection.description).listed()
+                + set.shardSets.map(\.protection.description).listed()
         } remedy: {
             "The leader adds thin replicas automatically, on servers that have free space above their "
                 + "-minFreeSpace: " + advice.command("jobs")
@@ -208,7 +208,7 @@ struct ShardAdvice {
     }
 
     private func shortage(_ set: ReplicaSet) -> String {
-        set.bases.map { base in
+        set.shardSets.map { base in
             let ratio = base.encoding.ratio
             return "\(ratio.total - base.missing.count) of \(ratio.total) shards connected, "
                 + "\(ratio.data) needed"

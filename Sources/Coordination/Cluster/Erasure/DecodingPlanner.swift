@@ -27,8 +27,7 @@ struct DecodingPlanner<Map: ClusterMap> {
         }
         let staying = choose(among: enough.compactMap(\.member))
         for base in staying.compactMap(\.base) where !force {
-            try ShardPlanner(planner: planner, set: set).requireReadable(
-                ShardSet(base, among: set.shards))
+            try planner.requireReadable(Base(base, in: set), of: set)
         }
         let keys = staying.map(\.server.key)
         if let site = enough.first(where: { !$0.isInPlace && keys.contains($0.server.key) }) {
@@ -112,7 +111,7 @@ struct DecodingPlanner<Map: ClusterMap> {
             RoomClaim($0.rewrittenSize, on: $0.server.key, in: $0.directory, for: set)
         }
         if !rest.isEmpty { job.replication = replication }
-        if force { job.expectedShards = set.bases.flatMap(\.sources) }
+        if force { job.expectedShards = set.shardSets.flatMap(\.sources) }
         return job
     }
 }

@@ -51,7 +51,7 @@ struct EncodingDriver<Map: ClusterMap> {
     }
 
     private func pendingSetting() -> MemberChange? {
-        guard let base = set.base, base.isComplete else { return nil }
+        guard let base = set.base?.shards, base.isComplete else { return nil }
         var change = MemberChange()
         if row.encodings.plainReplication == nil {
             // Masters that were lost may have known a larger domain than this row does.
@@ -75,7 +75,7 @@ struct EncodingDriver<Map: ClusterMap> {
                 && $0.status?.isIncomplete == false && $0.directory != leaving
         }
         guard !behind.isEmpty, set.isWhole, base.isComplete,
-            base.protection.survivesLoss(of: row.encodings.domain),
+            base.shards?.protection.survivesLoss(of: row.encodings.domain) != false,
             (try? planner.requireRebasable(set)) != nil
         else { return nil }
         return .needsRebase(base.encoding.id, behind.map(\.directory))

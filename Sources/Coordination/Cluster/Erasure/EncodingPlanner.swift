@@ -25,7 +25,7 @@ struct EncodingPlanner<Map: ClusterMap> {
                     + (set.isEncoded ? ", after weed volume decode \(set.id)" : "")
             )
         }
-        guard let base = set.base, wanted == nil || wanted == base.encoding.ratio else {
+        guard let base = set.base?.shards, wanted == nil || wanted == base.encoding.ratio else {
             return try encodeAnew(wanted ?? planner.usualRatio(of: set), domain)
         }
         let present = base.encoding.ratio
@@ -56,7 +56,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         try planner.requireWhole(set)
         for member in set.members { try requireEncodable(member) }
         try planner.requireRebasable(set)
-        for base in set.bases { try shardPlanner.requireReadable(base) }
+        for base in set.bases { try planner.requireReadable(base, of: set) }
         guard row.encodings.listed.count < VolumeEncodings.limit / 2 else {
             throw Obstacle(.refused, "its earlier shards are still in use: see weed cluster status")
         }
@@ -168,7 +168,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         if let rebuild = try requestedRebuild() {
             job = rebuild
         } else if set.isWhole {
-            for base in set.bases { try shardPlanner.requireReadable(base) }
+            for base in set.bases { try planner.requireReadable(base, of: set) }
             return Job(.repair, set, [])
         } else if let removal = removalOfStranded() {
             job = removal
@@ -181,7 +181,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     }
 
     private func requestedRebuild() throws(Obstacle) -> Job? {
-        guard let base = set.bases.last(where: { !$0.isComplete && $0.isReadable }) else {
+        guard let base = set.shardSets.last(where: { !$0.isComplete && $0.isReadable }) else {
             return nil
         }
         if set.isWhole { return try shardPlanner.rebuild(base.lacking, of: base) }
@@ -221,7 +221,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             guard set.isSettled else { throw Obstacle(.busy, "its replicas are being reconciled") }
             var job = driver.nextJob()
             if job == nil, row.isResizing, !set.isWhole { job = try planner.replacement(in: set) }
-            if job == nil, goal == .protection, let base = set.base {
+            if job == nil, goal == .protection, let base = set.base?.shards {
                 job = try shardPlanner.spreading(of: base)
                 if job == nil, !set.isWellPlaced { job = try planner.correctPlacement(of: set) }
             }

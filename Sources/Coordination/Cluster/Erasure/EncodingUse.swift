@@ -75,18 +75,21 @@ extension ReplicaSet {
     }
 
     /// The ready encodings that members use, oldest first; all if no member is connected.
-    package var bases: [ShardSet] {
+    package var bases: [Base] {
         row.encodings.listed.filter { entry in
             entry.isReady
                 && (members.isEmpty || members.contains { $0.base?.id == entry.encoding.id })
-        }.map { ShardSet($0.encoding, among: shards) }
+        }.map { Base($0.encoding, in: self) }
     }
 
     /// The encoding that all members should use: the newest of ``bases``, if possible a readable one.
-    package var base: ShardSet? {
+    package var base: Base? {
         let bases = bases
         return bases.last(where: \.isReadable) ?? bases.last
     }
+
+    /// The shards of those ``bases`` that have some.
+    package var shardSets: [ShardSet] { bases.compactMap(\.shards) }
 
     /// The shards that neither the row nor an open replica names.
     ///
@@ -124,7 +127,7 @@ extension ReplicaSet {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
             return false
         }
-        return ShardSet(base, among: shards).hasTooFewIntact
+        return Base(base, in: self).isDoubtful
     }
 
     /// Returns whether a replica's base cannot be read, and no rebuild will change that.
@@ -132,7 +135,7 @@ extension ReplicaSet {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
             return false
         }
-        return row.encodings.retired.contains(base.id) || !ShardSet(base, among: shards).isReadable
+        return row.encodings.retired.contains(base.id) || !Base(base, in: self).isReadable
     }
 }
 

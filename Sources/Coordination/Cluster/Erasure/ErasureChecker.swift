@@ -26,7 +26,7 @@ struct ErasureChecker<Map: ClusterMap> {
 
     /// Returns a job for the damaged shards, and for those that are missing for the repair delay.
     func rebuild(_ note: inout Note) -> Job? {
-        let incomplete = set.bases.filter { !$0.isComplete }
+        let incomplete = set.shardSets.filter { !$0.isComplete }
         let hasMissing = incomplete.contains { !$0.missing.isEmpty }
         note.shardsMissingSince = hasMissing ? note.shardsMissingSince ?? now : nil
         if incomplete.isEmpty { note.isBeyondRepair = false }
@@ -74,7 +74,7 @@ struct ErasureChecker<Map: ClusterMap> {
     func upkeep(_ note: inout Note) -> Job? {
         guard !set.row.encodings.isEmpty else { return nil }
         if let job = cleanup(&note) { return job }
-        for base in set.bases.reversed() {
+        for base in set.shardSets.reversed() {
             if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }
             if let job = attempt(&note, { try shards.drain(base) }) { return job }
             if let job = attempt(&note, { try shards.spreading(of: base) }) { return job }

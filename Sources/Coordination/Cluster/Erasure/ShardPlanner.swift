@@ -51,11 +51,12 @@ struct ShardPlanner<Map: ClusterMap> {
         var room = Room(of: server, for: set, planner)
         if let claim, claim.server == server.key { room.take(claim) }
         let size = fileSize(ratio, bytes: bytes)
-        let old = isNew ? set.base?.copies.filter { $0.server.key == server.key } ?? [] : []
+        let old = isNew ? set.base?.shards?.copies.filter { $0.server.key == server.key } ?? [] : []
         let replacing = room.shardCount(
-            ofSize: size, replacing: old, isSameRatio: set.base?.encoding.ratio == ratio)
+            ofSize: size, replacing: old, isSameRatio: set.base?.shards?.encoding.ratio == ratio)
         // Only a rebuild may take what a vacuum would need.
-        let adding = room.shardCount(ofSize: size, keepsReserve: set.bases.allSatisfy(\.isComplete))
+        let adding = room.shardCount(
+            ofSize: size, keepsReserve: set.shardSets.allSatisfy(\.isComplete))
         // One volume slot holds as many shards as a volume has data shards.
         let count = max(replacing, min(min(capacity.freeVolumes, ratio.total) * ratio.data, adding))
         guard count == 0 else { return count }
@@ -306,7 +307,7 @@ struct ShardPlanner<Map: ClusterMap> {
     /// anyway, and so does any while members are lacking, because it may be the only way to go on.
     func domain(following setting: ReplicaPlacement) throws(Obstacle) -> FailureDomain? {
         let asked = FailureDomain(setting)
-        guard let base = set.base, asked > set.row.encodings.domain else { return nil }
+        guard let base = set.base?.shards, asked > set.row.encodings.domain else { return nil }
         do {
             try planner.requireRebasable(set)
             try requireSpreadable(base, over: asked)
@@ -364,7 +365,7 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Plans to move a shard for balance, unless the volume would then survive less.
     func balance(from source: ConnectedServer, to target: ConnectedServer) throws(Obstacle) -> Job {
-        guard let shards = set.base, isSettled(shards),
+        guard let shards = set.base?.shards, isSettled(shards),
             let shard = shards.intact.first(where: { $0.server.key == source.key })
         else {
             throw Obstacle(

@@ -50,10 +50,10 @@ struct ShardRemedies<Map: ClusterMap> {
         let shards = ShardPlanner(planner: planner, set: set)
         // The leader moves the shards by itself, unless no placement fits their ratio.
         guard volume.job == nil, set.isWhole,
-            let base = set.bases.first(where: { $0.isComplete && cannotSpread($0, shards) })
+            let base = set.shardSets.first(where: { $0.isComplete && cannotSpread($0, shards) })
         else { return nil }
         guard let ratio = shards.fittingRatio(bytes: base.encoding.baseSize),
-            ratio != set.base?.encoding.ratio
+            ratio != set.base?.shards?.encoding.ratio
         else { return .decode(force: false) }
         return .encode(ratio, force: false)
     }
@@ -103,13 +103,13 @@ struct ShardRemedies<Map: ClusterMap> {
     /// With enough intact shards, a refusal has another cause.
     private var isBeyondRebuilding: Bool {
         wasRefused && !self.set.members.isEmpty
-            && self.set.bases.contains(where: \.hasTooFewIntact)
+            && self.set.shardSets.contains(where: \.hasTooFewIntact)
     }
 
     /// The one member whose base is lost, if the others have its files and no removal has failed.
     private var onlyUnreadableMember: ObservedReplica? {
         guard self.set.isAuditable, volume.note?.errors[.remove] == nil else { return nil }
-        let lost = self.set.bases.filter { !$0.isReadable }.map(\.encoding.id)
+        let lost = self.set.shardSets.filter { !$0.isReadable }.map(\.encoding.id)
         let unreadable = self.set.members.filter { member in lost.contains { $0 == member.base?.id }
         }
         return unreadable.count == 1 ? unreadable[0] : nil

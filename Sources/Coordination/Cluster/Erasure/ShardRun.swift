@@ -158,7 +158,7 @@ struct ShardRun: Sendable {
     }
 
     func scrub() async throws(StepError) {
-        for base in try job.currentReplicas().bases {
+        for base in try job.currentReplicas().shardSets {
             let found = ShardSet(
                 base.encoding, among: try await read(base.copies, of: base.encoding))
             job.updateJob { $0.damagedShards += found.damaged.map(\.location) }

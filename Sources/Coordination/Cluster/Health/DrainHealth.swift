@@ -163,7 +163,7 @@ package struct DrainHealth: Sendable {
         let here = set.replicas.filter { directories.contains($0.directory) }
         guard !volume.has(.expired) else { return }
         let elsewhere = set.shards.filter { !directories.contains($0.directory) }
-        let rest = set.bases.map { ShardSet($0.encoding, among: elsewhere) }
+        let rest = set.shardSets.map { ShardSet($0.encoding, among: elsewhere) }
         // A copy that cannot be deleted, as on a read-only disk, must not block the drain forever.
         let isUndeletable = volume.note?.errors[.cleanup] != nil
         let shards = set.shards.filter { shard in
@@ -264,7 +264,7 @@ package struct DrainHealth: Sendable {
         if let holder = conditions.lockHolder { return "\(holder) holds the admin lock" }
         guard volume.job == nil else { return nil }
         if let obstacle = volume.note?.obstacle, !obstacle.isEmpty { return obstacle }
-        let used = volume.set.bases.map(\.encoding.id)
+        let used = volume.set.shardSets.map(\.encoding.id)
         guard shards.contains(where: { used.contains($0.encoding) }) else {
             return
                 "no member uses its shards here, but they cannot be deleted yet: see weed cluster status"

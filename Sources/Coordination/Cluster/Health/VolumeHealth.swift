@@ -185,7 +185,7 @@ package struct VolumeHealth: Sendable {
 
     private mutating func checkShards() {
         guard !set.shards.isEmpty || !set.row.encodings.isEmpty else { return }
-        for base in set.bases {
+        for base in set.shardSets {
             if !base.isReadable {
                 add(.shardsLost, count: UInt64(base.readableCount))
             } else if case let missing = base.missing, !missing.isEmpty {

@@ -39,14 +39,17 @@ extension ReplicaSet {
     /// What the volume survives now: it needs one member, and enough shards of every base.
     package var protection: Protection {
         let writers = row.mode == .compatibility ? wanted : quorum
-        return bases.reduce(Protection(of: responsive.map(\.server), needed: 1, quorum: writers)) {
+        return shardSets.reduce(
+            Protection(of: responsive.map(\.server), needed: 1, quorum: writers)
+        ) {
             Protection(weakerOf: $0, $1.protection)
         }
     }
 
     /// Whether the complete shards depend on one host, which full replicas in their place would not.
     package var hasGivenUpHost: Bool {
-        guard row.encodings.plainReplication?.copies ?? 1 > 1, let base, base.isComplete,
+        guard row.encodings.plainReplication?.copies ?? 1 > 1, let base = base?.shards,
+            base.isComplete,
             Set((members.map(\.server) + base.intact.map(\.server)).map(\.groups.host)).count > 1
         else { return false }
         let protection = base.protection

@@ -47,7 +47,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
 
     /// Throws if the leader would at once undo an operator's setting.
     func requireLasting(_ wanted: ReplicaPlacement) throws(Obstacle) {
-        guard let base = set.base, base.isComplete else { return }
+        guard let base = set.base?.shards, base.isComplete else { return }
         if wanted.copies > set.members.count {
             try planner.targets.requirePlaces(for: set, as: wanted)
         }
@@ -70,7 +70,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
     /// The leader chose the current setting for servers that may since have been lost or drained.
     func substitute(atLeast least: Int) -> ReplicaPlacement? {
         guard set.row.encodings.plainReplication != nil, set.canFence, set.hasSource,
-            !planner.conditions.isWarmingUp, let base = set.base, base.isComplete,
+            !planner.conditions.isWarmingUp, let base = set.base?.shards, base.isComplete,
             !hasServers(for: set.row.replication)
         else { return nil }
         let choice = ThinSetting(set.row, shards: base.protection)

@@ -78,7 +78,7 @@ struct ThinSetting {
 extension ReplicaSet {
     /// Whether the thin replicas survive less than the shards, although their holders allow more.
     var hasTooFewThinReplicas: Bool {
-        guard let base, base.isComplete, !members.isEmpty else { return false }
+        guard let base = base?.shards, base.isComplete, !members.isEmpty else { return false }
         let choice = ThinSetting(row, shards: base.protection)
         guard !choice.isSufficient else { return false }
         var others: [ServerKey: Location] = [:]

@@ -143,7 +143,7 @@ struct Reconfiguration: Sendable {
                 "the newer files on \(outsider.server.url) were merged, but some of its others "
                     + "cannot be read without their shards: see weed cluster status")
         }
-        if absorbed.isEmpty, set.bases.contains(where: \.hasTooFewIntact) {
+        if absorbed.isEmpty, set.bases.contains(where: \.isDoubtful) {
             throw StepError(
                 .refused,
                 "the newer files on \(outsider.server.url) were merged, but it is kept, because the "
