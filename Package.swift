@@ -65,7 +65,7 @@ let package = Package(
                 "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
                 "Needles",
                 "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
-                "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
+                "S3", "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
                 "WireMessages",
             ]),
         library(
@@ -171,6 +171,9 @@ let package = Package(
         confined(
             "Network/RPC",
             ["Access", "Bytes", "CNGHTTP2", "Log", "Model", "Sockets", "WireMessages"]),
+        library(
+            "Network/S3",
+            ["Bytes", "Digests", "HTTPClient", "HTTPServer", "Model", "Platform", "Sockets"]),
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         confined("Network/HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
         library("Network/Access", ["Digests", "Platform", "Sockets"]),
@@ -312,7 +315,7 @@ let package = Package(
             [
                 "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
                 "CommandSupport", "Flags", "Log", "Model", "Platform", "Program", "RPC", "Raft",
-                "Security", "Sockets", "StorageCommands", "TestSupport", "Volume",
+                "S3", "Security", "Sockets", "StorageCommands", "TestSupport", "Volume",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],

@@ -13,7 +13,7 @@ import Testing
         "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
-        "completion fish", "mirror run", "mirror status",
+        "completion fish", "mirror run", "mirror status", "tier list",
     ]
 
     private let cluster: AdminCluster
@@ -160,6 +160,9 @@ import Testing
         try preview("volume vacuum", "-garbageThreshold=0", says: "would be vacuumed")
         try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")
         try preview("volume encode", "1", says: "10+4", code: 1)
+        // Tests/System/tier.py has the dry runs that need a store.
+        try preview("volume tier", "1", says: "has no object store", code: 1)
+        try preview("tier prune", "", says: "no object store", code: 78)
         try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")

@@ -763,6 +763,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: Selects the volumes with a replica or shard on this host:port., schema: {type: string}}
+        - {name: objects, in: query, description: Adds `usedEncodings` and `retiredEncodings`., schema: {type: boolean}}
         - name: encoded
           in: query
           description: >-
@@ -1087,6 +1088,7 @@ paths:
         - {name: quota, in: query, description: "The size at which assigns are refused, such as `2TB` or `500GiB`.", schema: {type: string}}
         - {name: moveAfter, in: query, description: "The age at which volumes move, such as `7d`.", schema: {type: string}}
         - {name: moveTo, in: query, description: The disk type to which they move., schema: {type: string}}
+        - {name: tierAfter, in: query, description: The age at which volumes move to the object store., schema: {type: string}}
         - {name: encodeAfter, in: query, description: "The age at which volumes are erasure-coded, or `never`.", schema: {type: string}}
         - {name: shards, in: query, description: "The data and parity shards, such as `4+2`.", schema: {type: string}}
         - {name: clear, in: query, description: Whether to remove all fields that are not named., schema: {type: boolean}}
@@ -1122,7 +1124,8 @@ paths:
         | `discard` | `node` | Deletes a replica that its server cannot open and the catalog does not list. |
         | `forget` | | Gives up a volume that has no current replica. It is served again if its files return. |
         | `encode` | Optional `shards`, `force`, `dryRun` | Erasure-codes the volume, changes its ratio, or converts SeaweedFS's shards. |
-        | `decode` | Optional `force`, `dryRun` | Turns shards, also SeaweedFS's, into full replicas. |
+        | `tier` | Optional `dryRun` | Moves the volume's files to the object store. |
+        | `decode` | Optional `force`, `dryRun` | Turns objects or shards, also SeaweedFS's, into full replicas. |
         | `verifyShards` | | Has every shard read from its disk. Damaged ones are listed in the job, and rebuilt afterwards. |
         | `discardShards` | Optional `dryRun` | Deletes the shards that the catalog does not list and no connected replica uses. |
       x-permission: {master: admin}
@@ -1133,7 +1136,7 @@ paths:
           description: The job.
           schema:
             type: string
-            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards]
+            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards]
         - $ref: "#/components/parameters/volumeId"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: disk, in: query, description: The new disk type., schema: {type: string}}
@@ -1188,7 +1191,7 @@ paths:
           description: The job.
           schema:
             type: string
-            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, decode, verifyShards, discardShards,
+            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards,
                    move, drain, placement, forgetServer]
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
@@ -1901,7 +1904,7 @@ components:
       description: >-
         The file is damaged and no replica can serve it, a chunk is missing, or no server has the volume while a local directory
         is unusable.
-    Unserved: {description: "The volume is tiered, and no other server can serve it."}
+    Unserved: {description: "SeaweedFS has tiered the volume, and no other server can serve it."}
     Unreachable: {description: The servers that have the volume or a chunk cannot be reached.}
     ReadLater:
       description: >-
@@ -2152,6 +2155,7 @@ components:
           type: integer
           format: int64
           description: Volumes without a connected current replica. They count until they return or are forgotten.
+        volumesTiered: {type: integer, format: int64, description: Volumes in the object store.}
         volumesEncoded: {type: integer, format: int64, description: "Erasure-coded volumes, without those in SeaweedFS's format."}
         volumesLackingShards: {type: integer, format: int64, description: Volumes of either format with missing shards.}
         volumesDiverged: {type: integer, format: int64, description: Volumes whose replicas are known to differ.}
@@ -2422,7 +2426,7 @@ components:
 
     UnservedVolume:
       type: object
-      description: A tiered volume.
+      description: A volume that SeaweedFS has tiered.
       required: [Id, Collection, Directory, Reason]
       properties:
         Id: {$ref: "#/components/schemas/VolumeId"}
@@ -2633,6 +2637,9 @@ components:
         survives: {$ref: "#/components/schemas/Protection"}
         isFull: {type: boolean, description: "Whether it has reached its size limit, so that new files go to other volumes."}
         isNearlyFull: {type: boolean, description: "Whether it has reached 90% of that limit, so that it may be encoded."}
+        isTiered: {type: boolean}
+        usedEncodings: {type: array, items: {type: string}, description: The encodings whose objects must stay.}
+        retiredEncodings: {type: array, items: {type: string}, description: Those whose objects may be deleted.}
         decodedReplication: {$ref: "#/components/schemas/Replication"}
         encodings: {type: array, items: {$ref: "#/components/schemas/Encoding"}}
         seaweedFSShards: {type: array, items: {$ref: "#/components/schemas/SeaweedFSShards"}}
@@ -2742,13 +2749,15 @@ components:
         [lost, onlyStale, underReplicated, damaged, incomplete, diverged, hints, unreplicatedChanges, failing, silent,
          peerFailure, inactive, unverified, misplaced, overReplicated, settingsDiffer, notAdopted, readOnly, uniqueFiles,
          uncompared, orphan, stale, marked, scrubOverdue, compatibility, expired, shardsLost, shardsMissing, shardDamaged,
-         shardsMisplaced, underProtected, unlistedShards, converting, encoding, filesLost]
+         shardsMisplaced, underProtected, unlistedShards, converting, encoding, filesLost, objectsLost, storeUnreachable]
       description: |-
         | Issue | Effect | Meaning |
         |---|---|---|
         | `lost` | `unreadable` | No replica is open. |
         | `onlyStale` | `unreadable` | No open replica is a member. |
         | `shardsLost` | `unreadable` | Too few shards are connected to restore the others. |
+        | `objectsLost` | `unreadable` | The object store lacks a part of the volume, or has changed it. |
+        | `storeUnreachable` | `unreadable` | A member cannot reach the object store. |
         | `filesLost` | `unreadable` | Some files are damaged or lost in every connected member. |
         | `shardsMissing` | `atRisk` | Shards are missing. |
         | `shardDamaged` | `atRisk` | A shard is damaged. |
@@ -2818,6 +2827,7 @@ components:
         moveAfterSeconds: {type: integer, format: int64}
         moveTo: {type: string}
         encodeAfterSeconds: {type: integer, format: int64}
+        tierAfterSeconds: {type: integer, format: int64}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
         replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
         warning: {type: string, description: "In the response to a change, the protection that the rule's encodes will give up."}
@@ -2926,7 +2936,7 @@ components:
           enum:
             [record, reconfigure, notify, create, repair, rejoin, join, move, drain, balance, placement, migrate, replication, prepare,
              heal, audit, compare, merge, accept, forget, cleanup, remove, delete, expire, vacuum, encode, decode, convert, rebuild,
-             rebase, retire, verify]
+             rebase, retire, verify, tier]
         volume: {$ref: "#/components/schemas/VolumeId"}
         collection: {type: string}
         state: {type: string, enum: [waiting, running, done, failed, stopped]}
@@ -3063,6 +3073,7 @@ components:
       description: An entry with `ratio` counts erasure-coded volumes, and `copies` their thin replicas.
       required: [copies, volumes]
       properties:
+        isTiered: {type: boolean, description: "True for tiered volumes, whose replicas are thin too."}
         ratio: {$ref: "#/components/schemas/ShardRatio"}
         copies: {type: integer, format: int64}
         volumes: {type: integer, format: int64}

@@ -18,7 +18,7 @@ struct HealthSummary: Decodable, Sendable {
     var troubles: [Issue]
     /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
     var catalog: Bool?
-    var volumesUnavailable, volumesDiverged, volumesEncoded: Int?
+    var volumesUnavailable, volumesDiverged, volumesEncoded, volumesTiered: Int?
 }
 
 extension ClusterClient {

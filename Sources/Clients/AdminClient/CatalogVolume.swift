@@ -51,6 +51,8 @@ package struct CatalogVolume: Sendable, Decodable {
     package var replicas: [Replica]
     /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
     package var ratio: String?
+    /// `true` if the volume depends on the object store.
+    package var isTiered: Bool?
     /// The replication setting that an encoded volume had before, and gets back when it is decoded.
     package var decodedReplication: String?
     /// What an encoded volume must survive, and what any volume does; `nil` from an earlier release.
@@ -60,6 +62,10 @@ package struct CatalogVolume: Sendable, Decodable {
     package var encodings: [ListedEncoding]?
     var seaweedFSShards: [UnconvertedHolder]?
 
+    /// Whether the volume is erasure-coded or tiered.
+    package var hasBase: Bool { ratio != nil || isTiered == true }
+    /// Whether all members read from the same base.
+    package var hasOneBase: Bool { Set(members.map(\.base)).count == 1 && hasBase }
     package var isDeleted: Bool { stage == .deleted }
     /// Whether no up-to-date replica is connected.
     package var isUnavailable: Bool { has(.lost) || has(.onlyStale) }
@@ -87,6 +93,8 @@ package struct CatalogVolume: Sendable, Decodable {
         return (encodings ?? []).filter { used.isEmpty ? $0.state == .ready : used.contains($0.id) }
     }
 
+    package var baseSize: UInt64 { bases.compactMap(\.baseSize).max() ?? 0 }
+
     /// The connected shards that hold the volume's files.
     package var shards: [ListedEncoding.Shard] { bases.flatMap { $0.shards ?? [] } }
     package var missingShards: [Int] { bases.flatMap { $0.missing ?? [] } }
@@ -95,8 +103,10 @@ package struct CatalogVolume: Sendable, Decodable {
         (members.map { $0.diskSize + ($0.indexSize ?? 0) } + shards.map(\.size)).reduce(0, +)
     }
 
-    /// A message about missing or damaged shards, or `nil` if there are none.
+    /// A message about missing or damaged shards or objects, or `nil` if there are none.
     package var shardProblem: String? {
+        if has(.objectsLost) { return "objects missing or changed" }
+        if has(.storeUnreachable) { return "object store unreachable" }
         let damaged = shards.count { $0.state != .intact }
         let parts = [(missingShards.count, "missing"), (damaged, "damaged")].filter { $0.0 > 0 }
             .map { "\(Quantity.count($0.0, "shard")) \($0.1)" }

@@ -99,13 +99,23 @@ extension AdminSession {
 
     /// Throws unless the leader has the jobs for erasure coding.
     package func requireErasureCoding() async throws(ClientFailure) {
+        try await require("erasure coding", knownBy: .shardsMissing)
+    }
+
+    package func requireTiering() async throws(ClientFailure) {
+        try await require("tiering", knownBy: .objectsLost)
+    }
+
+    private func require(_ feature: String, knownBy issue: VolumeIssue.Kind)
+        async throws(ClientFailure)
+    {
         try await requireJobs()
         // A leader rejects the name of an issue that it does not know.
-        let probe = [("issue", "shardsMissing"), ("volumeId", "1")]
+        let probe = [("issue", issue.rawValue), ("volumeId", "1")]
         guard try await client.send("GET", "/vol/replicas", probe).response.status == 400 else {
             return
         }
-        throw ClientFailure("\(leader.http) runs a release without erasure coding: upgrade it")
+        throw ClientFailure("\(leader.http) runs a release without \(feature): upgrade it")
     }
 
     /// Asks the leader to plan an erasure coding job without running it.

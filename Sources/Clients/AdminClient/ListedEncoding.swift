@@ -15,6 +15,7 @@ package struct ListedEncoding: Sendable, Decodable {
     package var state: Reported<EncodingStateName>
     /// The numbers of the shards that no connected server has.
     package var missing: [Int]?
+    package var baseSize: UInt64?
     package var shards: [Shard]?
 }
 

@@ -31,8 +31,9 @@ package struct ListedVolume: Sendable {
     var isNearlyFullToLeader: Bool?
     /// The volume's row in the catalog, set only if a replica of the volume is missing.
     package internal(set) var entry: CatalogVolume?
-    /// The volume's row in the catalog, set only if the volume is encoded.
+    /// The volume's row in the catalog, set only if the volume is encoded or tiered.
     package internal(set) var encoded: CatalogVolume?
+    package var isTiered: Bool { encoded?.isTiered == true }
     /// The volume's shards, set only if its files are in SeaweedFS's shards and in no replica.
     package internal(set) var unconverted: UnconvertedShards?
     /// Where the volume is, set only if nobody serves it and the catalog lacks it.

@@ -8,7 +8,7 @@ package struct VolumeInventory: Sendable {
     package var volumes: [ListedVolume]
     /// The volumes in SeaweedFS's shards, which are not among ``volumes``.
     package var unconverted: [ListedVolume]
-    /// The volumes that are on a connected server, and in neither list, such as tiered ones.
+    /// The volumes that are on a connected server, and in neither list, such as those in SeaweedFS's tier.
     package var unserved: [OmittedVolume] = []
     /// A warning that is set if the leader reports unavailable volumes that it cannot describe.
     package var undescribed: String?
@@ -94,7 +94,7 @@ extension AdminSession {
             // Release 0.4 calls a volume full that is nearly so.
             found[entry.volume]?.isNearlyFullToLeader = entry.isNearlyFull ?? entry.isFull
             found[entry.volume]?.isFullToLeader = entry.isNearlyFull != nil && entry.isFull == true
-            defer { if entry.ratio != nil { found[entry.volume]?.encoded = entry } }
+            defer { if entry.hasBase { found[entry.volume]?.encoded = entry } }
             let isUnlisted = found[entry.volume] == nil && !entry.isDeleted && isExhaustive
             guard isUnlisted || absences.contains(where: entry.has) else { continue }
             var volume =
@@ -175,7 +175,7 @@ extension AdminSession {
     }
 
     /// Waits until a new leader has heard from its volume servers, or has given up on them.
-    private func awaitWarmUp() async throws(ClientFailure) {
+    package func awaitWarmUp() async throws(ClientFailure) {
         let deadline = ContinuousClock.now + AdminSession.timeout
         while try await catalogSummary().isWarmingUp {
             guard ContinuousClock.now < deadline else {
@@ -208,7 +208,7 @@ extension VolumeInventory {
         if reports.contains(where: { $0.volumesDiverged ?? 0 > 0 }) {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
-        hidesShards = reports.contains { $0.volumesEncoded ?? 0 > 0 }
+        hidesShards = reports.contains { $0.volumesEncoded ?? 0 > 0 || $0.volumesTiered != nil }
         guard unavailable != nil else { return }
         for (index, volume) in volumes.enumerated() where volume.isUnderReplicated {
             volumes[index].absence =

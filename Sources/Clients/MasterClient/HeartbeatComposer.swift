@@ -53,6 +53,7 @@ struct HeartbeatComposer {
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
             $0.hostID = report.hostID
+            $0.usesObjectStore = report.hasObjectStore
             // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
             // empty.
             $0.id = !id.isEmpty ? id : isSeaweedFS ? "" : report.id

@@ -137,6 +137,9 @@ enum CollectionCommand {
                 try await cluster.checkUnlocked()
                 try await delete()
             }
+            if found.contains(where: \.isTiered) {
+                Terminal.error("weed: \(ObjectFolder.pruneAdvice)")
+            }
             guard admin.format == .json else { return Terminal.out("\(summary): deleted") }
             var json = JSONWriter(pretty: true)
             json.object {

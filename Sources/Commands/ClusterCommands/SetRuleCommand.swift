@@ -14,6 +14,7 @@ struct SetRuleCommand: Previewable {
             weed collection set pics -replication=001 -disk=ssd -quota=2TB
             weed collection set pics -moveAfter=7d -moveTo=hdd -encodeAfter=30d -shards=4+2
             weed collection set 'logs-*' -encodeAfter=2d -dryRun
+            weed collection set pics -tierAfter=180d
             weed collection set pics -quota=none
             weed collection set -from=/backup/rules.json
 
@@ -171,6 +172,8 @@ extension CollectionRule.Field {
         case .moveTo: "The disk type for -moveAfter, such as hdd."
         case .encodeAfter:
             "Erasure-code volumes of this age, such as 30d. With `never`, none is encoded by age."
+        case .tierAfter:
+            "Move the data of volumes of this age, such as 180d, into the object store."
         case .shards:
             "Data and parity shards of its encodings, such as 4+2. Default: -encodeShards."
         }

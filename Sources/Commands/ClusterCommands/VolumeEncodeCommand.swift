@@ -6,7 +6,7 @@ internal import Flags
 internal import Model
 
 extension VolumeAdmin {
-    /// `weed volume encode` and `weed volume decode`.
+    /// `weed volume encode`, `tier` and `decode`.
     struct Coding: Previewable {
         static let encodeCommand = Command(
             "encode", "Erasure-code volumes, so that they take less space than replicas.",
@@ -22,8 +22,21 @@ extension VolumeAdmin {
                 run it again for the rest.
                 """, DryRun.option { Coding(.encode, $0) })
 
+        static let tierCommand = Command(
+            "tier", "Move the data of volumes into the object store.",
+            details: """
+                weed volume tier 3 5-7
+                weed volume tier -collection=pics
+
+                The volume servers need [tier] in their security.toml. Volumes stay online. Afterwards they \
+                take overwrites and deletes, but no new files. Files that were deleted before cannot be \
+                undeleted. Each upload is read back once. Without ids, \
+                volumes that are neither full nor encoded are skipped. Jobs that have begun continue if the \
+                command is interrupted; run it again for the rest. Tiering is experimental.
+                """, DryRun.option { Coding(.tier, $0) })
+
         static let decodeCommand = Command(
-            "decode", "Turn erasure-coded volumes back into full replicas.",
+            "decode", "Turn erasure-coded or tiered volumes back into full replicas.",
             details: """
                 weed volume decode 3 5-7
                 weed volume decode -collection=pics
@@ -34,7 +47,19 @@ extension VolumeAdmin {
                 """, DryRun.option { Coding(.decode, $0) })
 
         /// The kinds of job, as `/vol/job` names them.
-        enum Kind: String { case encode, decode }
+        enum Kind: String {
+            case encode, tier, decode
+
+            var participle: String { self == .tier ? "tiered" : "\(self)d" }
+
+            func isDone(_ volume: CatalogVolume) -> Bool {
+                switch self {
+                case .encode: volume.ratio != nil
+                case .tier: volume.isTiered == true && volume.hasOneBase
+                case .decode: !volume.hasBase
+                }
+            }
+        }
 
         private static let outdatedLeader = CommandFailure(
             "the leader's release does not know -survive: upgrade the masters")
@@ -51,14 +76,14 @@ extension VolumeAdmin {
             self.kind = kind
             admin = AdminFlags(flags, isDestructive: true)
             ratio =
-                kind == .decode
+                kind != .encode
                 ? nil
                 : flags.optional(
                     "shards", as: String.self,
                     "Data and parity shards, such as 4+2. Default: the volume's present ratio, else that "
                         + "of its collection's rule, else the master's -encodeShards.")
             domain =
-                kind == .decode
+                kind != .encode
                 ? nil
                 : flags.optional(
                     "survive", as: String.self,
@@ -70,17 +95,21 @@ extension VolumeAdmin {
                     "all",
                     kind == .encode
                         ? "All full volumes, and those in SeaweedFS's shards."
-                        : "All erasure-coded volumes.")
+                        : kind == .tier
+                            ? "All full or erasure-coded volumes."
+                            : "All erasure-coded and tiered volumes.")
             }
-            isForced = flags.commandLineOnly {
-                $0.isOn(
-                    "force",
-                    kind == .encode
-                        ? "Convert SeaweedFS's shards even if some are missing. This gives up files "
-                            + "that cannot be restored, and deleted files may return."
-                        : "Give up files that cannot be restored. If only shards are left, use them "
-                            + "alone; deleted files and older versions then return.")
-            }
+            isForced =
+                kind != .tier
+                && flags.commandLineOnly {
+                    $0.isOn(
+                        "force",
+                        kind == .encode
+                            ? "Convert SeaweedFS's shards even if some are missing. This gives up files "
+                                + "that cannot be restored, and deleted files may return."
+                            : "Give up files that cannot be restored. If only shards are left, use them "
+                                + "alone; deleted files and older versions then return.")
+                }
             selection = ClusterVolumes(flags, isRequired: false)
         }
 
@@ -111,7 +140,7 @@ extension VolumeAdmin {
             let selected = try selection.ids(admin.masters, includingUnconverted: true)
             let isNamed = try selection.namesIDs()
             return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.requireErasureCoding()
+                try await kind == .tier ? cluster.requireTiering() : cluster.requireErasureCoding()
                 try await cluster.checkUnlocked()
                 if domain != nil, let id = selected.first,
                     let volume = try await cluster.client.catalogVolume(id),
@@ -122,7 +151,7 @@ extension VolumeAdmin {
                 if isNamed { return selected }
                 let inventory = try await cluster.inventory(
                     collection: selection.collection, isExhaustive: true)
-                if kind == .encode { Omissions.noteUnavailable(in: inventory) }
+                if kind != .decode { Omissions.noteUnavailable(in: inventory) }
                 Omissions.note(inventory.gap)
                 return inventory.all.filter(needsJob).map(\.id)
             }
@@ -130,8 +159,11 @@ extension VolumeAdmin {
 
         private func needsJob(_ volume: ListedVolume) -> Bool {
             if volume.unconverted != nil { return true }
+            if let row = volume.encoded, volume.isTiered || kind == .tier {
+                return kind != .encode && !kind.isDone(row)
+            }
             guard let present = volume.encoded?.ratio else {
-                return kind == .encode && volume.isNearlyFull
+                return kind != .decode && volume.isNearlyFull
             }
             return kind == .decode || domain != nil && domain != volume.encoded?.failureDomain
                 || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
@@ -162,12 +194,12 @@ extension VolumeAdmin {
 
         private func describe(_ plan: JobPlan) -> String? {
             guard !plan.steps.isEmpty else { return nil }
-            var text = "would be \(kind)d"
+            var text = "would be \(kind.participle)"
             if kind == .encode, let ratio = plan.ratio { text += " as \(ratio)" }
             if kind == .decode, let replication = plan.replication {
                 text += " to replication \(replication)"
             }
-            if kind == .encode, plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
+            if kind != .decode, plan.bytes > 0 { text += " (\(Quantity.size(plan.bytes)))" }
             let holders = Dictionary(grouping: plan.shards ?? [], by: \.node).sorted {
                 $0.key < $1.key
             }
@@ -210,7 +242,7 @@ extension VolumeAdmin {
                         job = try await cluster.perform(
                             kind.rawValue, id, parameters)
                     } catch {
-                        throw CommandFailure("not \(kind)d: \(error.text)")
+                        throw CommandFailure("not \(kind.participle): \(error.text)")
                     }
                     let volume = try await cluster.client.requireVolume(id)
                     var text = Coding.describe(volume)
@@ -218,8 +250,9 @@ extension VolumeAdmin {
                         text +=
                             "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
                     }
-                    guard (volume.ratio != nil) == (kind == .encode) else {
-                        throw CommandFailure("not \(kind)d: it has \(text); see `weed jobs \(id)`")
+                    guard kind.isDone(volume) else {
+                        throw CommandFailure(
+                            "not \(kind.participle): it has \(text); see `weed jobs \(id)`")
                     }
                     if domain != nil, volume.failureDomain != domain { throw Coding.outdatedLeader }
                     return Coding.adding(job?.remark, to: text)
@@ -227,14 +260,21 @@ extension VolumeAdmin {
             }
             if ids.isEmpty, admin.format == .text {
                 Terminal.out(
-                    kind == .encode
-                        ? "no full volume is left to encode; name others by id"
+                    kind != .decode
+                        ? "no full volume is left to \(kind); name others by id"
                         : "no erasure-coded volume is left to decode")
             }
             try outcomes.finish()
         }
 
         private static func describe(_ volume: CatalogVolume) -> String {
+            if Kind.tier.isDone(volume) {
+                let text =
+                    "\(Quantity.size(volume.baseSize)) in the object store, "
+                    + "\(Quantity.size(volume.diskSize)) on disk in "
+                    + Quantity.count(volume.members.count, "thin replica")
+                return adding(volume.shardProblem, to: adding(volume.absence, to: text))
+            }
             guard let ratio = volume.ratio else {
                 return
                     "replication \(volume.replication), on \(volume.members.map(\.node).listed())"

@@ -9,7 +9,8 @@ internal import ReplicaControl
 enum VolumeAdmin {
     static let commands = [
         List.command, Files.command, Verify.command, Mark.command, Replication.command,
-        Grow.command, Vacuum.command, Coding.encodeCommand, Coding.decodeCommand, Move.command,
+        Grow.command, Vacuum.command, Coding.encodeCommand, Coding.tierCommand,
+        Coding.decodeCommand, Move.command,
         Balance.command.alias(from: "weed cluster"), Repair.command,
         Merge.command, Accept.command, Forget.command, Jobs.command.alias(from: "weed"),
         Delete.command,
@@ -17,7 +18,7 @@ enum VolumeAdmin {
 
     /// The values of `weed volume list -state`.
     enum Selection: String, CaseIterable, FlagValue {
-        case all, writable, unwritable, readonly, full, missing, encoded, unconverted
+        case all, writable, unwritable, readonly, full, missing, encoded, tiered, unconverted
 
         func matches(_ volume: ListedVolume) -> Bool {
             switch self {
@@ -27,7 +28,8 @@ enum VolumeAdmin {
             case .readonly: volume.isReadOnly
             case .full: volume.isFull
             case .missing: volume.isUnderReplicated || volume.encoded?.shardProblem != nil
-            case .encoded: volume.encoded != nil
+            case .encoded: volume.encoded?.ratio != nil
+            case .tiered: volume.isTiered
             case .unconverted: volume.unconverted != nil
             }
         }
@@ -70,7 +72,7 @@ enum VolumeAdmin {
                 cluster async throws(CommandFailure) in
                 try await cluster.inventory(collection: collection, ids)
             }
-            guard state != .encoded || !inventory.hidesShards else {
+            guard ![.encoded, .tiered].contains(state) || !inventory.hidesShards else {
                 throw AdminSession.disabledHTTP
             }
             let found = inventory.includingUnserved.filter { volume in
@@ -178,6 +180,7 @@ extension ListedVolume {
 
 extension CatalogVolume {
     fileprivate func writeShards(to json: inout JSONWriter) {
+        if isTiered == true { json.field("isTiered", true) }
         if let ratio { json.field("ratio", ratio) }
         if let decodedReplication { json.field("decodedReplication", decodedReplication) }
         if let failureDomain { json.field("failureDomain", failureDomain) }

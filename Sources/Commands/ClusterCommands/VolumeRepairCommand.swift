@@ -43,7 +43,7 @@ extension VolumeAdmin {
                         let volume = try await cluster.client.requireVolume(id)
                         guard let absence = volume.shortfall else { return nil }
                         // The plan of an encoded volume's repair ends before it adds members.
-                        if volume.ratio != nil, volume.members.count < volume.wanted {
+                        if volume.hasBase, volume.members.count < volume.wanted {
                             try await cluster.planned(
                                 "placement", id, ["replication": volume.replication])
                         }

@@ -151,6 +151,11 @@ extension VolumeAdmin {
                     old.compactRevision < volume.info.compactRevision
                 {
                     outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
+                } else if volume.isTiered, volume.files > 0, volume.info.garbageRatio > garbage {
+                    outcomes.done(
+                        volume.id,
+                        "skipped, because it is tiered: to drop its garbage, decode it and tier it again"
+                    )
                 } else if volume.info.garbageRatio > garbage {
                     // Being full or encoded keeps new files out, but does not prevent a vacuum.
                     let reason =

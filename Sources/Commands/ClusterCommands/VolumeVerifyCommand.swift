@@ -18,7 +18,8 @@ extension VolumeAdmin {
                 Lists each damaged file with its volume and server, and exits with 1 if there is \
                 any, or if replicas are missing or known to differ. Volumes stay online. A damaged \
                 file is read from another replica, and the masters repair it from there. Missing \
-                and damaged shards are listed in the same way, and rebuilt from the others.
+                and damaged shards are listed in the same way, and rebuilt from the others. Of a \
+                tiered volume, the objects are listed but not downloaded.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -118,6 +119,7 @@ extension VolumeAdmin {
         ) async -> [Finding] {
             let rows = volumes.compactMap(\.encoded).filter { row in
                 node == nil || row.shards.contains { $0.node == node?.http }
+                    || row.isTiered == true && row.members.contains { $0.node == node?.http }
             }
             var findings: [Finding] = []
             try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster.client)
@@ -126,7 +128,9 @@ extension VolumeAdmin {
                 await OrderedWork.run(rows, parallel: AdminSession.parallelJobs) { row in
                     await verifyShards(of: row, cluster)
                 } deliver: { found in
-                    findings += found.filter { node == nil || $0.node == node?.http }
+                    findings += found.filter {
+                        node == nil || $0.shard == nil || $0.node == node?.http
+                    }
                     progress.advance()
                 }
             }
@@ -151,9 +155,12 @@ extension VolumeAdmin {
             } catch {
                 // The volume may have been decoded or deleted since it was listed.
                 if let now = try? await cluster.client.volumesWithShards(id),
-                    now.allSatisfy({ $0.ratio == nil })
+                    now.allSatisfy({ !$0.hasBase })
                 {
                     return []
+                }
+                if listed.isTiered == true {
+                    return [Finding(volume: id, node: "", problems: ["volume \(id): \(error)"])]
                 }
                 failure = "was not verified: \(error)"
             }

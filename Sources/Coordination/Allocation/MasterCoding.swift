@@ -120,7 +120,7 @@ extension MasterCommand {
         case 7: self = .clearLegacyMembers
         case 8: self = .expectCopy(try input.integer(), try input.legacyMembers())
         case 9: self = .enableCatalog(authority: try input.integer())
-        case 10...13:
+        case 10...9 + StateFormat.newest.rawValue:
             let length = Int(try input.integer(UInt32.self))
             var rows = RowReader(Array(try input.take(length)))
             var changes: [CatalogChange] = []
@@ -134,7 +134,7 @@ extension MasterCommand {
 
 extension MasterState {
     /// Version of the encoding, its first byte.
-    package static let version: UInt8 = 6
+    package static let version = versionWithoutCatalog + StateFormat.newest.rawValue
     /// The older versions of the encoding; each ``StateFormat`` from the catalog on adds one.
     ///
     /// A snapshot uses the oldest version that can represent the state, so that earlier releases

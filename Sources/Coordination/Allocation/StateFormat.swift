@@ -12,8 +12,9 @@ package enum StateFormat: UInt8, Sendable, Comparable, CaseIterable {
     /// Release 0.4 reads this format.
     case rules = 3
     case sites = 4
+    case tiers = 5
 
-    package static let newest = StateFormat.sites
+    package static let newest = StateFormat.tiers
 
     /// Orders formats by age.
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

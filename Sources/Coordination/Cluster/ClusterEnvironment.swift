@@ -47,7 +47,7 @@ package protocol ClusterEnvironment: Sendable {
     ) async throws(StepError) -> CallResult
 
     /// Returns an encoding with a random id, which begins now.
-    func newEncoding(_ ratio: ShardRatio) -> Encoding
+    func newEncoding(_ ratio: ShardRatio?) -> Encoding
 
     func log(_ level: ClusterLogLevel, _ message: String)
 }

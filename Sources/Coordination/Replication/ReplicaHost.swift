@@ -453,7 +453,11 @@ package final class ReplicaHost: Sendable {
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
         status.base = volume.base
         (status.history.firstWrite, status.history.formerSize) = volume.history
-        if status.base != nil { status.localSize = volume.localSize }
+        if status.base != nil {
+            (status.localSize, status.objectFault) = (
+                volume.localSize, ObjectCheck(of: volume)?.fault
+            )
+        }
         let scrub = volume.scrubStatus
         (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
         if let file = volume.replicaFile {

@@ -56,7 +56,7 @@ final class HolderPages: PageSource {
 
     var candidates: [Int] {
         var ranks: [[Int]] = [[], [], []]
-        for shard in 0..<format.encoding.ratio.total {
+        for shard in 0..<format.ratio.total {
             let isPrompt = locations.contains {
                 $0.number == shard && !access.late.contains($0.server)
             }

@@ -53,7 +53,7 @@ struct ShardBase: BaseSource {
 
     func verify(isCancelled: () -> Bool) throws(BaseError) {
         var pacer = Pacer(maintenance)
-        let ratio = format.encoding.ratio
+        let ratio = format.ratio
         for pages in check?.sum.withLock({ $0.take() })?.unconfirmed ?? [0..<format.pageCount] {
             for runs in PageRequest.windows(of: pages, shards: ratio.total) {
                 guard !isCancelled() else {
@@ -70,11 +70,11 @@ struct ShardBase: BaseSource {
         guard case .leader(let known, let access) = origin,
             let listed = try? known.refresh(access.store.environment)
         else { return false }
-        let present = (0..<format.encoding.ratio.total).filter { shard in
+        let present = (0..<format.ratio.total).filter { shard in
             listed.contains { $0.number == shard }
                 || !access.store.copies(of: format.id(of: shard)).isEmpty
         }
-        return present.count < format.encoding.ratio.data
+        return present.count < format.ratio.data
             && format.shards(holding: range).isDisjoint(with: present)
     }
 
@@ -137,7 +137,7 @@ struct ShardBase: BaseSource {
     }
 
     private func failure(_ error: ShardReadError, _ diagnosis: String) -> BaseError {
-        let shards = "the \(format.encoding.ratio) shards of volume \(format.volume)"
+        let shards = "the \(format.ratio) shards of volume \(format.volume)"
         return switch error {
         case .unavailable(let page, let intact):
             .unreachable("only \(intact) of \(shards) supplied page \(page); \(diagnosis)")

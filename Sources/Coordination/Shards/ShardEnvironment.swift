@@ -35,6 +35,8 @@ package protocol ShardEnvironment: Sendable {
     func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation]
     /// Opens a stream to ``ShardHost/receive(_:)`` on another server.
     func send(_ upload: ShardUpload, to server: PeerAddress) throws(StepError) -> any ShardSink
+    /// The bucket of tiered volumes.
+    var objectStore: (any ObjectStore)? { get }
     /// Requests a heartbeat, because ``ShardHost/shards`` has changed.
     func statusChanged()
 
@@ -46,6 +48,8 @@ package protocol ShardEnvironment: Sendable {
 }
 
 extension ShardEnvironment {
+    package var objectStore: (any ObjectStore)? { nil }
+
     /// Promises nothing, so that a shard counts against its directory until it is finished.
     package func measure(_ directory: Int) -> Bool { false }
 

@@ -21,6 +21,7 @@ package struct ShardCounters: Sendable, Equatable {
 /// The host has no thread. Its methods block unless they say otherwise, and may run concurrently.
 package final class ShardHost: Sendable {
     private let geometry: ShardGeometry
+    private let objectWriter: ObjectWriter
     private let scrubPeriod: UInt64
     private let maintenance: MaintenanceBudget?
     private let store: ShardStore
@@ -33,9 +34,10 @@ package final class ShardHost: Sendable {
     /// Creates a host without directories; `scrubPeriod` is in seconds, and 0 disables the scrub.
     package init(
         _ environment: any ShardEnvironment, geometry: ShardGeometry = ShardGeometry(),
+        objectWriter: ObjectWriter = ObjectWriter(),
         scrubPeriod: UInt64 = 0, maintenance: MaintenanceBudget? = nil, logger: Logger
     ) {
-        self.geometry = geometry
+        (self.geometry, self.objectWriter) = (geometry, objectWriter)
         self.scrubPeriod = scrubPeriod
         self.maintenance = maintenance
         store = ShardStore(environment, logger: logger)
@@ -98,6 +100,8 @@ package final class ShardHost: Sendable {
             case .remove(let id, let nonce): try store.remove(id, nonce: nonce)
             case .extract(let extraction): reply.lostFiles = try extract(extraction, progress)
             case .locate(let id): _ = try locator.retainedLocations(of: id)?.refresh(environment)
+            case .findObjects(let id, let encoding, let openID):
+                try find(encoding, for: environment.volume(id, openedAs: openID))
             case .freeze(let volume, _):
                 throw StepError(.notFound, "volume \(volume.id) has no SeaweedFS shards here")
             }
@@ -115,11 +119,24 @@ package final class ShardHost: Sendable {
             try environment.isLocal(server) ? receive(upload) : environment.send(upload, to: server)
         }
         switch write.source {
+        case .replica(let openID) where write.encoding.kind == .objects:
+            guard let store = environment.objectStore else { throw ObjectError.unconfigured }
+            return try objectWriter.upload(
+                environment.volume(write.volume.id, openedAs: openID), as: write.encoding,
+                to: store, progress)
         case .replica(let openID):
             return try writer.encode(
                 environment.volume(write.volume.id, openedAs: openID), geometry)
         case .shards(let sources): return try writer.rebuild(from: sources, access)
         }
+    }
+
+    private func find(_ encoding: Encoding, for volume: Volume) throws {
+        guard volume.base == encoding, let check = ObjectCheck(of: volume) else {
+            return try base(encoding, of: volume.id).verify { isStopped }
+        }
+        check.run()
+        if let fault = check.fault { throw StepError(.failed, fault.description) }
     }
 
     private func verify(_ id: ShardID, _ progress: ShardProgress) throws -> ShardCopy {
@@ -177,7 +194,12 @@ package final class ShardHost: Sendable {
 
     /// Returns the source of a base, whose holders are tracked while it is retained; never blocks.
     package func base(_ encoding: Encoding, of volume: VolumeID) -> any BaseSource {
-        Self.base(encoding, of: volume, maintenance) { .leader(locator.locations(of: $0), access) }
+        if encoding.kind == .objects, encoding.isComplete, let store = environment.objectStore {
+            return ObjectBase(encoding, of: volume, in: store)
+        }
+        return Self.base(encoding, of: volume, maintenance) {
+            .leader(locator.locations(of: $0), access)
+        }
     }
 
     /// Returns a source that reads only the given files, and records no damage.

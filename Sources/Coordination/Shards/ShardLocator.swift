@@ -43,7 +43,7 @@ final class KnownLocations: Sendable {
                 merged == state.locations ? min(state.pause * 2, .seconds(16)) : .seconds(1)
             state.locations = merged
             state.retry = now + state.pause
-            let isComplete = Set(merged.map(\.number)).count >= format.encoding.ratio.total
+            let isComplete = Set(merged.map(\.number)).count >= format.ratio.total
             state.expiry = isComplete ? now + Self.lifetime : state.retry
         }
         return found

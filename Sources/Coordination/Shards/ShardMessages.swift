@@ -86,8 +86,8 @@ extension ShardFormat {
         guard let format = ShardFormat(encoding, of: volume) else {
             throw StepError(.refused, "\(name) does not describe shards that this server can read")
         }
-        for number in shards where number < 0 || number >= encoding.ratio.total {
-            throw StepError(.refused, "\(name) is \(encoding.ratio), and has no shard \(number)")
+        for number in shards where number < 0 || number >= format.ratio.total {
+            throw StepError(.refused, "\(name) is \(format.ratio), and has no shard \(number)")
         }
         self = format
     }

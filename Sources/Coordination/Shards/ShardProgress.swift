@@ -19,6 +19,9 @@ final class ShardProgress: Sendable {
     /// Why the operation is to stop, or `nil` while it may go on.
     var stop: StepError? { state.withLock { $0.stop } }
 
+    /// Asks the caller whether to stop; unlike `advance`, any thread may do so.
+    var isCancelled: Bool { (try? report(state.withLock { $0.bytes })) == nil }
+
     /// Reports that `bytes` of the base are done, and pauses for `cost` bytes of I/O.
     ///
     /// The cost defaults to the growth of `bytes`.

@@ -30,7 +30,7 @@ struct ShardWriter {
         let base = ShardBase(format: format, origin: .listed(sources, access))
         let wanted = Set(write.targets.map(\.number)).sorted()
         return try stream(format, isFirst: false) { send in
-            let shards = max(wanted.count, format.encoding.ratio.data)
+            let shards = max(wanted.count, format.ratio.data)
             for runs in PageRequest.windows(of: 0..<format.pageCount, shards: shards) {
                 let restored = try base.withReader { (reader) throws(ShardReadError) in
                     try reader.restore(wanted, runs: runs)
@@ -42,14 +42,15 @@ struct ShardWriter {
     }
 
     private func format(of encoding: Encoding) throws(StepError) -> ShardFormat {
-        guard (1...encoding.ratio.total).contains(write.targets.count) else {
+        let format = try ShardFormat(
+            checking: encoding, of: write.volume.id, shards: write.targets.map(\.number))
+        guard (1...format.ratio.total).contains(write.targets.count) else {
             throw StepError(
                 .refused,
-                "writing \(encoding.ratio) shards takes 1 to \(encoding.ratio.total) targets, not "
+                "writing \(format.ratio) shards takes 1 to \(format.ratio.total) targets, not "
                     + "\(write.targets.count)")
         }
-        return try ShardFormat(
-            checking: encoding, of: write.volume.id, shards: write.targets.map(\.number))
+        return format
     }
 
     /// Opens the streams, and finishes them if `produce` succeeds.

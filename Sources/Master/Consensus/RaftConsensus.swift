@@ -104,7 +104,7 @@ extension ConsensusStatus {
         catalogBlockers = blockers[StateFormat.catalog.rawValue] ?? []
         for (format, use) in [
             (StateFormat.erasureCoding, "use of erasure coding"), (.rules, "rule"),
-            (.sites, "mirror"),
+            (.sites, "mirror"), (.tiers, "use of the tier"),
         ] {
             formatBlockers[format] = blockers[format.rawValue].map {
                 "the first \(use) needs every master to run this release without -holdUpgrade, but "

@@ -28,6 +28,7 @@ public struct StoredState: Sendable {
             + (state.format == .rules ? "; rules were used (\(catalog.rules.count) now)" : "")
             + (state.format == .sites
                 ? "; a mirror was used" : "")
+            + (state.format == .tiers ? "; the tier was used" : "")
     }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.

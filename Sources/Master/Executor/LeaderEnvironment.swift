@@ -95,7 +95,7 @@ final class LeaderEnvironment: ClusterEnvironment {
         return decoded == nil ? StepError(.failed, "the encoding has impossible sizes") : nil
     }
 
-    func newEncoding(_ ratio: ShardRatio) -> Encoding {
+    func newEncoding(_ ratio: ShardRatio?) -> Encoding {
         Encoding(id: .random(in: 1...(.max)), ratio: ratio, startedAt: WallClock.nanoseconds)
     }
 

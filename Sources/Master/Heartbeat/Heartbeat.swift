@@ -32,6 +32,7 @@ struct ServerIdentity: Sendable, Hashable {
     var rack = ""
     /// The name of the server's machine; empty if its address names it.
     var hostID = ""
+    var hasObjectStore = false
     /// The persistent ids of the usable data directories; empty if not reported.
     var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.

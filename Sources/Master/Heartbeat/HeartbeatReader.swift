@@ -147,6 +147,7 @@ struct HeartbeatReader {
         identity.dataCenter = message.dataCenter
         identity.rack = message.rack
         identity.hostID = message.hostID
+        identity.hasObjectStore = message.usesObjectStore
         identity.directories = Set(message.locationUuids.filter { !$0.isEmpty })
         identity.disks = message.locationUuids
         server = identity

@@ -13,6 +13,7 @@ package struct ServerNode: ProtocolPeer {
     package private(set) var dataCenter: String
     package private(set) var rack: String
     private var hostID = ""
+    private var hasObjectStore = false
     /// The persistent ids of the usable data directories.
     private(set) var directories: Set<String> = []
     /// The directory ids, indexed by ``VolumeInfo/diskID``; an unusable directory has an empty id.
@@ -161,11 +162,11 @@ package struct ServerNode: ProtocolPeer {
         }
         areFactsStale =
             areFactsStale || changed || disks != server.disks || hostID != server.hostID
-            || level != heartbeat.level
+            || level != heartbeat.level || hasObjectStore != server.hasObjectStore
             || !heartbeat.paths.isEmpty && paths != heartbeat.paths
         (level, silentSeconds) = (heartbeat.level, 0)
         directories = server.directories
-        (disks, hostID) = (server.disks, server.hostID)
+        (disks, hostID, hasObjectStore) = (server.disks, server.hostID, server.hasObjectStore)
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
@@ -233,7 +234,7 @@ package struct ServerNode: ProtocolPeer {
             isSilent: isSilent, peerFailures: peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
                 rooms[$0]?.isNearlyFull == true ? $1 : nil
-            })
+            }, hasObjectStore: hasObjectStore)
     }
 
     // MARK: Slots

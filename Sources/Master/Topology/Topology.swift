@@ -19,7 +19,7 @@ package struct Topology {
     /// The active drains, and each volume's valid replicas as release 0.1 recorded them.
     package internal(set) var legacyMembership = LegacyMembership()
     /// See ``ConsensusStatus/formatBlockers``.
-    package internal(set) var erasureBlocker: String?
+    package internal(set) var formatBlockers: [StateFormat: String] = [:]
 
     package private(set) var servers = ServerTable()
     /// The servers that are not shutting down, sorted by key.

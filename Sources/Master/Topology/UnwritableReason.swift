@@ -21,7 +21,7 @@ package enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
     case notResponding(server: String)
     indirect case peerFailure(server: String, peer: String)
     case reconciling
-    case encoded
+    case encoded, tiered
     case aged
     case lowOnSpace
 
@@ -60,6 +60,7 @@ package enum UnwritableReason: Sendable, Hashable, CustomStringConvertible {
         case .peerFailure(let server, let peer): "\(server) cannot send changes to \(peer)"
         case .reconciling: "its replicas are being reconciled"
         case .encoded: "erasure-coded"
+        case .tiered: "tiered"
         case .retiring: "empty and unused: pending deletion"
         case .aged: "closed, so that its files can expire, move or be encoded in time"
         case .lowOnSpace: "closed, because a disk is nearly full"
@@ -82,7 +83,9 @@ extension Topology {
             guard let why = member.info.readOnlyReason else { continue }
             return .readOnly(server: member.server.url, why: why)
         }
-        if set.isEncoded || !set.row.encodings.listed.isEmpty { return .encoded }
+        if set.isEncoded || !set.row.encodings.listed.isEmpty {
+            return set.row.encodings.listed.last?.encoding.kind == .objects ? .tiered : .encoded
+        }
         let size = members.map(\.info.size).max() ?? 0
         // No lack of other volumes reopens one that has reached the operator's limit.
         if size >= volumeSizeLimit { return .full(size: size, limit: volumeSizeLimit) }

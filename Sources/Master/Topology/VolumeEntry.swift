@@ -65,7 +65,8 @@ extension Topology {
         key.replication = set.row.layoutReplication
         encodedVolumes[id] = set.base.map {
             EncodedVolume(
-                ratio: $0.encoding.ratio, members: set.wanted, protection: set.protection,
+                ratio: $0.encoding.ratio, baseSize: $0.encoding.baseSize, members: set.wanted,
+                protection: set.protection,
                 hasGivenUpHost: set.hasGivenUpHost)
         }
         var entry = old ?? VolumeEntry(id: id, layout: layouts.add(id, to: key))

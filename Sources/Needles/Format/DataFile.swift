@@ -85,6 +85,10 @@ final class DataFile: Sendable {
         _ id: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil, inMemory: Bool = false,
         streamsBase: Bool = false, for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
+        if isInObjects(entry), let base = thin?.base {
+            return try readObject(
+                id, entry, loaded: loaded, inMemory: inMemory, from: base, for: owner)
+        }
         if let loaded { return try decode(loaded, id, entry) }
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
             !isInBase(entry) || streamsBase || entry.size > DataFile.wholeBaseRecordBytes,
@@ -95,6 +99,34 @@ final class DataFile: Sendable {
         // A short read is accepted if only the padding of the last record is missing.
         let count = Int(length(size: entry.size))
         return try decode(try readBuffer(file, at: entry.offset, count: count), id, entry)
+    }
+
+    /// Reads a record from the object store, and checks it against its row in the table.
+    private func readObject(
+        _ id: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer?, inMemory: Bool,
+        from base: BaseReader, for owner: Volume?
+    ) throws(NeedleError) -> StoredNeedle {
+        let row = baseRow(id, entry)
+        do throws(NeedleError) {
+            let needle: StoredNeedle?
+            if loaded == nil, !inMemory, entry.size > UInt32(Volume.largeBodyBytes) {
+                needle = try readLarge(
+                    id, entry, mayBlock: true, through: BaseWindow(on: base), for: owner)
+            } else if let loaded {
+                needle = try decode(loaded, id, entry)
+            } else {
+                needle = try decode(
+                    readBuffer(file, at: entry.offset, count: Int(length(size: entry.size))), id,
+                    entry)
+            }
+            if let needle, row.map({ $0.isDamaged || $0.summary == summary(of: needle) }) ?? true {
+                return needle
+            }
+        } catch {
+            guard case .damaged = error, row?.isDamaged != true else { throw error }
+        }
+        forgetVerified(at: entry.offset)
+        throw base.changed(id)
     }
 
     /// Verifies the bytes of a whole record, and decodes them as a needle.
@@ -154,9 +186,22 @@ final class DataFile: Sendable {
     ///
     /// If `mayBlock` is false, returns `nil` unless all required bytes are cached.
     private func readLarge(
-        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool, for owner: Volume?
+        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool, through window: BaseWindow? = nil,
+        for owner: Volume?
     ) throws(NeedleError) -> StoredNeedle? {
+        let (earlier, record) = (
+            verifiedBody(at: entry.offset), entry.offset..<entry.offset + length(size: entry.size)
+        )
+        if earlier == nil, record.count <= BaseWindow.capacity { window?.expect([record]) }
         func read(_ offset: UInt64, _ count: Int) throws(NeedleError) -> ByteBuffer? {
+            if let window {
+                if let frame = earlier?.frame {
+                    return offset == entry.offset ? frame.head : frame.rest
+                }
+                var buffer = ByteBuffer(capacity: count)
+                try window.read(offset..<offset + UInt64(count), into: &buffer)
+                return buffer
+            }
             guard !mayBlock else { return try readBuffer(file, at: offset, count: count) }
             var buffer = ByteBuffer(capacity: count)
             return try readAppendingCached(&buffer, file, at: offset, count: count) ? buffer : nil
@@ -194,9 +239,15 @@ final class DataFile: Sendable {
                 found: MetaCRCFault.text)
         }
         let range = dataStart..<dataStart + UInt64(dataLength)
-        var known = verifiedBody(at: entry.offset).flatMap { $0.range == range ? $0 : nil }
+        window?.expect([range])
+        var known = earlier.flatMap { $0.range == range ? $0 : nil }
         if known == nil, mayBlock {
-            known = try verify(header, record: entry.offset, data: range, stored: stored)
+            let body = try VerifiedBody(
+                reading: range, of: self, through: window, id: id, record: entry.offset,
+                frame: (head, rest))
+            try body.compare(stored)
+            remember(body, at: entry.offset)
+            known = body
         }
         guard let body = known else { return nil }
         try body.compare(stored)
@@ -205,6 +256,7 @@ final class DataFile: Sendable {
             let damage = Recovery.DamagedFile(cookie: cookie, offset: offset, found: found)
             owner?.noteDamage(id, damage, in: self)
         }
+        data.window = window
         if isInBase(entry), let owner {
             data.relocation = BodyRelocation(of: header, in: self, of: owner)
         }
@@ -217,13 +269,7 @@ final class DataFile: Sendable {
         verified.withLock { $0.bodies[record] }.flatMap { $0.isDamaged ? nil : $0 }
     }
 
-    /// Verifies a large needle's data against the checksum `stored`, and caches its block
-    /// checksums.
-    private func verify(
-        _ header: RecordHeader, record: UInt64, data: Range<UInt64>, stored: UInt32
-    ) throws(NeedleError) -> VerifiedBody {
-        let body = try VerifiedBody(reading: data, of: self, id: header.id, record: record)
-        try body.compare(stored)
+    private func remember(_ body: VerifiedBody, at record: UInt64) {
         verified.withLock { known in
             if known.bodies.count >= DataFile.rememberedLargeNeedles
                 || known.blocks + body.blocks > DataFile.rememberedBlocks
@@ -233,7 +279,6 @@ final class DataFile: Sendable {
             known.blocks +=
                 body.blocks - (known.bodies.updateValue(body, forKey: record)?.blocks ?? 0)
         }
-        return body
     }
 
     /// Invalidates the verification of large needles that begin in `range`, where a scrub found

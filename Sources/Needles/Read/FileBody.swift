@@ -16,6 +16,8 @@ public struct FileBody: Sendable {
     private let onDamage: @Sendable (String) -> Void
     /// Lets reads continue after a rebase; `nil` unless the body lies in a base.
     var relocation: BodyRelocation?
+    /// `nil` unless the body lies in the object store.
+    var window: BaseWindow?
 
     init(_ body: VerifiedBody, onDamage: @escaping @Sendable (String) -> Void) {
         self.onDamage = onDamage
@@ -33,6 +35,11 @@ public struct FileBody: Sendable {
 
     /// Whether the body lies in the base of a thin replica, so that reads wait for other servers.
     package var isInBase: Bool { offset < (body.file as? ThinFile)?.base.encoding.baseSize ?? 0 }
+
+    /// Keeps a body in the object store from downloading more than these parts in advance.
+    package func expectReads(of parts: @autoclosure () -> [Range<UInt64>]) {
+        window?.expect(parts().map { body.place(of: $0.clamped(to: 0..<length)) })
+    }
 
     /// Returns whether a part of the body is known to be in the page cache.
     public func isCached(at start: UInt64, count: Int) -> Bool {
@@ -89,7 +96,7 @@ public struct FileBody: Sendable {
             return try moved.read(part, into: &buffer, mayBlock: mayBlock)
         }
         do {
-            return try body.read(part, into: &buffer, mayBlock: mayBlock)
+            return try body.read(part, into: &buffer, mayBlock: mayBlock, through: window)
         } catch {
             guard mayBlock, error.isBaseUnreachable, let moved = relocation?.find(self) else {
                 throw reporting(error)

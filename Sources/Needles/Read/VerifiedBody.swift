@@ -10,6 +10,8 @@ internal import Synchronization
 final class VerifiedBody: Sendable {
     /// The block size in bytes.
     static let block: UInt64 = 32 << 10
+    /// The largest ``frame`` that is kept.
+    private static let frameBytes = 512
 
     let file: any DiskFile
     /// Where the data lies in the file.
@@ -20,6 +22,8 @@ final class VerifiedBody: Sendable {
     private let record: UInt64
     /// The running CRC-32C at the start of each block and at the end of the data.
     let prefixes: [UInt32]
+    /// The bytes around the data of a record in the object store, which saves later reads two requests.
+    let frame: (head: ByteBuffer, rest: ByteBuffer)?
     /// Each block's last verification time (``WriteWatch/beginVerifying()``), or 0 if invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
@@ -29,7 +33,8 @@ final class VerifiedBody: Sendable {
     /// The checksums must not be trusted until ``compare(_:)`` has succeeded. `record` is the
     /// offset of the needle's record, for error messages.
     init(
-        reading range: Range<UInt64>, of data: DataFile, id: NeedleKey, record: UInt64
+        reading range: Range<UInt64>, of data: DataFile, through window: BaseWindow?, id: NeedleKey,
+        record: UInt64, frame: (head: ByteBuffer, rest: ByteBuffer)
     ) throws(NeedleError) {
         var prefixes: [UInt32] = [0]
         var times: [UInt64] = []
@@ -41,7 +46,11 @@ final class VerifiedBody: Sendable {
             let count = min(DataFile.verifyPiece, Int(range.upperBound - start))
             let time = data.watch.beginVerifying()
             buffer.clear()
-            try readAppending(&buffer, data.file, at: start, count: count)
+            if let window {
+                try window.read(start..<start + UInt64(count), into: &buffer)
+            } else {
+                try readAppending(&buffer, data.file, at: start, count: count)
+            }
             guard buffer.readableBytes == count else {
                 throw .damaged(
                     data.volume, offset: record, expected: "needle \(hex(id))",
@@ -57,6 +66,7 @@ final class VerifiedBody: Sendable {
         }
         (file, watch, volume) = (data.file, data.watch, data.volume)
         self.range = range
+        self.frame = window != nil && frame.rest.readableBytes <= Self.frameBytes ? frame : nil
         self.id = id
         self.record = record
         self.prefixes = prefixes
@@ -112,15 +122,21 @@ final class VerifiedBody: Sendable {
     ///
     /// Returns `false` if `mayBlock` is false and the part is not cached.
     func read(
-        _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool
+        _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool,
+        through window: BaseWindow? = nil
     ) throws(NeedleError) -> Bool {
         let blocks = cover(part)
-        let start = UInt64(blocks.lowerBound) * VerifiedBody.block
-        let end = min(UInt64(blocks.upperBound) * VerifiedBody.block, UInt64(range.count))
-        let (offset, count) = (range.lowerBound + start, Int(end - start))
+        let place = place(of: part)
+        let (offset, count, start) = (
+            place.lowerBound, place.count, place.lowerBound - range.lowerBound
+        )
         let time = watch.beginVerifying()
         buffer.clear()
-        if mayBlock {
+        if let window {
+            guard
+                try window.read(offset..<offset + UInt64(count), into: &buffer, mayBlock: mayBlock)
+            else { return false }
+        } else if mayBlock {
             do throws(NeedleError) {
                 try readAppending(&buffer, file, at: offset, count: count)
             } catch .io(let reason) {
@@ -148,6 +164,13 @@ final class VerifiedBody: Sendable {
 
     private func note(_ time: UInt64, _ blocks: Range<Int>) {
         times.withLock { for block in blocks { $0[block] = time } }
+    }
+
+    /// Returns where the blocks that hold a part lie in the file.
+    func place(of part: Range<UInt64>) -> Range<UInt64> {
+        let blocks = cover(part)
+        let start = range.lowerBound + UInt64(blocks.lowerBound) * VerifiedBody.block
+        return start..<min(start + UInt64(blocks.count) * VerifiedBody.block, range.upperBound)
     }
 
     /// The blocks that hold a part.

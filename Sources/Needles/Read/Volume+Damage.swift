@@ -1,3 +1,4 @@
+internal import Bytes
 package import Model
 internal import Synchronization
 
@@ -32,6 +33,11 @@ extension Volume {
 
     /// Adds a file to the damage list, unless the file's record has been replaced meanwhile.
     func noteDamage(_ key: NeedleKey, _ file: Recovery.DamagedFile, in data: DataFile) {
+        if file.offset < data.baseSize, let watch = data.thin?.base.watch,
+            (try? data.thin?.table.row(key))?.isDamaged != true
+        {
+            return watch.note(key, isIntact: false)
+        }
         while true {
             let (watermark, isListable) = state.withLock { state in
                 let hasRoom = state.damage.hasRoom(for: key)
@@ -77,11 +83,12 @@ extension Volume {
     /// `view`, if given, is read instead of `data`, for example to bypass the page cache. An I/O
     /// error counts as damage.
     func verdict(
-        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, through view: DataFile? = nil
+        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, through view: DataFile? = nil,
+        bytes: ByteBuffer? = nil
     ) throws(NeedleError) -> DataFile.Verdict {
         var found = Volume.fingerprintFault
         do throws(NeedleError) {
-            let verdict = try (view ?? data).verify(key, entry)
+            let verdict = try (view ?? data).verify(key, entry, bytes: bytes)
             guard case .intact(let needle) = verdict else { return verdict }
             if let file = provenCookieDamage(needle, entry) { return .damaged(file) }
             if matchesIndex(key, entry, in: data, data.summary(of: needle)) { return verdict }

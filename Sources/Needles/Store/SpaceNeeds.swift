@@ -53,7 +53,11 @@ struct SpaceNeeds: Equatable {
                 tombstones: files / 2 * data.length(size: 0),
                 indexGrowth: (files + UInt64(state.recent.count)) * perFile)
             guard let thin = data.thin else { return (live + index, 0, deletes) }
-            return (thin.localOffset(state.end) + index, live + index, deletes)
+            // No vacuum makes a tiered replica full.
+            return (
+                thin.localOffset(state.end) + index, thin.base.watch == nil ? live + index : 0,
+                deletes
+            )
         }
     }
 }

@@ -151,7 +151,7 @@ extension VolumeStore {
             DuplicateCopy(directory: $0, name: name)
         }
         let isClosed = table.state.withLock { state in
-            state.slots[name.id] = slot
+            (state.slots[name.id], state.unserved[name.id]) = (slot, nil)
             state.unopened.remove(name.id)
             let others = (state.duplicates[name.id] ?? []).filter { $0.name != name } + ignored
             state.duplicates[name.id] = others.isEmpty ? nil : others

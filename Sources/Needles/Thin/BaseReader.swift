@@ -5,8 +5,7 @@ internal import Synchronization
 
 /// Reads a ``BaseSource``, and decides what its failures mean.
 final class BaseReader: Sendable {
-    /// The largest read of the source.
-    static let piece = 4 << 20
+
     /// The number of loaded ranges that are kept, because a scan goes back within a record.
     private static let keptRanges = 2
     /// The shortest range that is worth a thread.
@@ -15,6 +14,8 @@ final class BaseReader: Sendable {
 
     let volume: VolumeID
     let encoding: Encoding
+    /// What is known of the objects, which all readers of a replica share; `nil` for shards.
+    let watch: ObjectWatch?
     /// Whether pages beyond repair read as filler, so that their records fail like damaged ones.
     ///
     /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
@@ -22,7 +23,8 @@ final class BaseReader: Sendable {
     /// Whether pages read as filler even if the shards that they lack may return.
     private let fillsMissing: Bool
     private let wasOutage = Atomic(false)
-    private let readsAhead: Bool
+    /// The offset up to which reads fetch more than they need.
+    private let aheadEnd: UInt64
     private let origin: (any BaseSource)?
     private let loaded = Mutex<[(start: UInt64, bytes: ByteBuffer)]>([])
     private let prefetched = Mutex<(range: Range<UInt64>, call: BackgroundCall<ByteBuffer?>)?>(nil)
@@ -33,24 +35,46 @@ final class BaseReader: Sendable {
         fillsMissing: Bool = false, readsAhead: Bool = false, source: (any BaseSource)?
     ) {
         (self.encoding, self.volume, self.fillsDamage) = (encoding, volume, fillsDamage)
-        (self.fillsMissing, self.readsAhead) = (fillsMissing, readsAhead)
+        (self.fillsMissing, aheadEnd) = (fillsMissing, readsAhead ? encoding.baseSize : 0)
         origin = source
+        watch =
+            encoding.kind == .objects
+            ? ObjectWatch(ObjectFolder(volume: volume, encoding: encoding.id)) : nil
+    }
+
+    private init(
+        like other: BaseReader, fillsDamage: Bool = true, fillsMissing: Bool = false,
+        aheadEnd: UInt64 = 0, source: (any BaseSource)? = nil
+    ) {
+        (encoding, volume, watch, origin) = (
+            other.encoding, other.volume, other.watch, source ?? other.origin
+        )
+        (self.fillsDamage, self.fillsMissing, self.aheadEnd) = (
+            fillsDamage, fillsMissing, min(aheadEnd, other.encoding.baseSize)
+        )
+    }
+
+    /// The largest read of the source.
+    var piece: Int { watch == nil ? 4 << 20 : BaseWindow.capacity }
+
+    /// Returns another reader of the same base, for reads in order up to `end`.
+    func readingAhead(to end: UInt64) -> BaseReader {
+        BaseReader(like: self, fillsDamage: fillsDamage, fillsMissing: fillsMissing, aheadEnd: end)
     }
 
     /// Returns another reader of the same base, which tolerates no failure.
     func strict(readsAhead: Bool) -> BaseReader {
-        BaseReader(
-            encoding, of: volume, fillsDamage: false, readsAhead: readsAhead, source: origin)
+        BaseReader(like: self, fillsDamage: false, aheadEnd: readsAhead ? .max : 0)
     }
 
     /// Another reader of the same base, which fails only while a known holder does not answer.
     var acceptingLoss: BaseReader {
-        BaseReader(encoding, of: volume, fillsMissing: true, source: origin)
+        BaseReader(like: self, fillsMissing: true)
     }
 
     /// Another reader of the same base; see ``BaseSource/checkingParity()``.
     var checkingParity: BaseReader {
-        BaseReader(encoding, of: volume, source: origin?.checkingParity())
+        BaseReader(like: self, source: origin?.checkingParity())
     }
 
     /// Returns whether a header begins in a page that was beyond repair, so that its key is lost.
@@ -66,9 +90,23 @@ final class BaseReader: Sendable {
     func verify(isCancelled: () -> Bool) throws(NeedleError) {
         do throws(BaseError) {
             try source().verify(isCancelled: isCancelled)
+            watch?.noteListing(nil)
         } catch {
+            watch?.noteListing(error)
             throw NeedleError(failure(error))
         }
+    }
+
+    /// Notes that the object store has returned other bytes for a file, and returns the error for that.
+    func changed(_ key: NeedleKey) -> NeedleError {
+        watch?.note(key, isIntact: false)
+        wasOutage.store(false, ordering: .relaxed)
+        return NeedleError(failure(.damaged(watch?.change(of: key) ?? "")))
+    }
+
+    /// Reads a range from the source at once, and keeps nothing.
+    func download(_ range: Range<UInt64>) throws(NeedleError) -> ByteBuffer {
+        try disk { () throws(DiskError) in try unsafe Self.buffer(for: range, filledBy: fetch) }
     }
 
     /// Fills `buffer` from a range within the base.
@@ -77,7 +115,7 @@ final class BaseReader: Sendable {
         while done < buffer.count {
             let position = offset + UInt64(done)
             let rest = unsafe UnsafeMutableRawBufferPointer(
-                rebasing: buffer[done..<min(buffer.count, done + Self.piece)])
+                rebasing: buffer[done..<min(buffer.count, done + piece)])
             let known = loaded.withLock { ranges in
                 ranges.last { $0.start <= position && position - $0.start < $0.bytes.readableBytes }
             }
@@ -88,8 +126,8 @@ final class BaseReader: Sendable {
                     unsafe rest.copyMemory(from: .init(rebasing: $0[skipped..<skipped + count]))
                 }
                 done += count
-            } else if readsAhead {
-                let rest = position..<encoding.baseSize
+            } else if position < aheadEnd {
+                let rest = position..<aheadEnd
                 prefetch(rest.dropFirst(try load(rest).readableBytes))
             } else {
                 try unsafe fetch(into: rest, at: position)
@@ -101,7 +139,7 @@ final class BaseReader: Sendable {
     /// Returns the first ``piece`` bytes of a range, and keeps them in memory for the next reads.
     @discardableResult
     func load(_ range: Range<UInt64>) throws(DiskError) -> ByteBuffer {
-        let range = range.prefix(Self.piece)
+        let range = range.prefix(piece)
         let early = prefetched.withLock { $0.take() }
         let result =
             if let bytes = try early?.call.wait(), early?.range == range { bytes } else {
@@ -115,7 +153,7 @@ final class BaseReader: Sendable {
     ///
     /// A failure is dropped, so that only the caller's own read decides what it means.
     func prefetch(_ range: Range<UInt64>) {
-        let range = range.prefix(Self.piece)
+        let range = range.prefix(piece)
         guard range.count >= Self.prefetchedBytes, let origin else { return }
         let call = BackgroundCall<ByteBuffer?>(name: "read-ahead") {
             try? unsafe Self.buffer(for: range) { buffer, offset throws(BaseError) in
@@ -143,8 +181,11 @@ final class BaseReader: Sendable {
     {
         var isAllLost = false
         do throws(BaseError) {
-            return try unsafe source().read(into: buffer, at: offset)
+            try unsafe source().read(into: buffer, at: offset)
+            watch?.noteRead(at: offset, nil)
+            return
         } catch {
+            watch?.noteRead(at: offset, error)
             let isOutage = if case .unreachable = error { true } else { false }
             wasOutage.store(isOutage, ordering: .relaxed)
             switch error {
@@ -174,7 +215,7 @@ final class BaseReader: Sendable {
     private func failure(_ error: BaseError) -> DiskError {
         let state = if case .damaged = error { "is damaged" } else { "is unavailable" }
         return DiskError(
-            call: "volume \(volume): its erasure-coded data \(state): \(error)", path: "",
+            call: "volume \(volume): its \(encoding.adjective) data \(state): \(error)", path: "",
             code: CInt(NeedleError.baseMarker))
     }
 }

@@ -5,10 +5,10 @@ package import Model
 ///
 /// Calls block, and may come from several threads at once.
 package protocol BaseSource: Sendable {
-    /// Fills `buffer` with the verified bytes at `offset`; the range lies within the base.
+    /// Fills `buffer` with the bytes at `offset`, which only shards verify; the range lies within the base.
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError)
 
-    /// Checks that the redundancy of the whole base agrees with its content.
+    /// Checks that the redundancy of the whole base agrees with its content, or that its objects exist.
     func verify(isCancelled: () -> Bool) throws(BaseError)
 
     /// Returns a source whose reads, if they are in order, leave little to its later `verify`.

@@ -37,7 +37,7 @@ extension DataFile {
     /// The error for a thin replica outside a volume server.
     static func thinRefusal(_ id: VolumeID) -> NeedleError {
         .invalid(
-            "volume \(id) is erasure-coded, and its data file has only the latest changes: use it "
+            "volume \(id) is erasure-coded or tiered, and its data file has only the latest changes: use it "
                 + "through its cluster, or first run weed volume decode \(id)")
     }
 
@@ -45,6 +45,11 @@ extension DataFile {
     var firstLocalRecord: UInt64 { max(baseSize, superBlock.firstRecord) }
 
     func isInBase(_ entry: IndexEntry) -> Bool { entry.offset < baseSize }
+
+    /// Returns whether a record lies in the object store, and was read back from there into the table.
+    func isInObjects(_ entry: IndexEntry) -> Bool {
+        isInBase(entry) && thin?.base.watch != nil && thin?.table.header.rowCount != 0
+    }
 
     /// Returns the offset from which records may be newer than `time`.
     func firstRecord(after time: UInt64) -> UInt64 {

@@ -97,6 +97,7 @@ final class Rebaser {
         let base = BaseReader(
             encoding, of: volume.id, source: environment.bases?(paths.name, encoding))
         if let table = request.table?.table, table.header.encoding == encoding {
+            if base.watch != nil { try base.verify(isCancelled: request.isCancelled) }
             return (table, base)
         }
         let checked = base.checkingParity
@@ -248,6 +249,7 @@ final class Rebaser {
         _ key: NeedleKey, _ entry: IndexEntry, _ bytes: ByteBuffer?, _ progress: CompactionProgress,
         now: UInt64
     ) throws(NeedleError) {
+        let place = progress.copier.end
         do throws(NeedleError) {
             try progress.copier.copyLive(key, entry, loaded: bytes, now: now)
         } catch {
@@ -257,8 +259,19 @@ final class Rebaser {
                 return try progress.copier.drop(key, entry)
             }
             guard request.acceptsLoss, view.thin?.base.isInOutage == false else { throw error }
-            try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
+            return try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
         }
+        // A large record is verified by one download and copied by another, which may differ.
+        guard bytes == nil, view.isInObjects(entry), progress.copier.end > place,
+            let base = view.thin?.base
+        else { return }
+        try progress.copier.flush()
+        let copy = progress.copier.target
+        guard
+            case .intact(let needle) = try copy.verify(
+                key, IndexEntry(offset: place, size: entry.size)),
+            copy.summary(of: needle) == entry.summary
+        else { throw base.changed(key) }
     }
 
     /// Returns the end of the first records that one read can fetch.
@@ -267,7 +280,9 @@ final class Rebaser {
         var end = start
         for (_, entry) in files {
             let next = entry.offset + view.length(size: entry.size)
-            let fits = entry.offset <= end + Self.bridgedBytes && next - start <= BaseReader.piece
+            let fits =
+                entry.offset <= end + Self.bridgedBytes
+                && next - start <= view.thin?.base.piece ?? 0
             guard fits || end == start else { break }
             end = next
         }

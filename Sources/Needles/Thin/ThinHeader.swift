@@ -87,6 +87,6 @@ struct ThinHeader: Equatable {
 extension Encoding {
     /// Whether the encoding can describe the base of a thin replica.
     var isBase: Bool {
-        kind == .shards && isComplete && baseSize % 8 == 0 && baseSize < IndexEntry.largestOffset
+        kind != .seaweedFS && isComplete && baseSize % 8 == 0 && baseSize < IndexEntry.largestOffset
     }
 }

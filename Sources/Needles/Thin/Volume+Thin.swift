@@ -115,10 +115,10 @@ extension Volume {
         return DataSnapshot(table.file, length: table.header.pages.upperBound)
     }
 
-    /// Returns a synced snapshot of a full replica, which can become a base.
+    /// Returns a synced snapshot that can become a base; with `acceptsThin`, it may read from shards.
     ///
     /// Blocks.
-    package func snapshotForBase() throws(NeedleError) -> DataSnapshot {
+    package func snapshotForBase(acceptsThin: Bool = false) throws(NeedleError) -> DataSnapshot {
         if let refusal = RebaseRequest(to: nil).refusal(for: self) ?? versionRefusal {
             throw .invalid(refusal)
         }
@@ -126,14 +126,19 @@ extension Volume {
             if committer.isClosed { throw .closed(id) }
             try state.withLock { $0.restrictions }.requireRewritable(id)
             let data = state.withLock { $0.generation.data }
-            guard data.thin == nil else { throw .invalid("volume \(id) is already erasure-coded") }
+            guard data.thin == nil || acceptsThin else {
+                throw .invalid("volume \(id) is already erasure-coded")
+            }
             guard data.superBlock.extraLength == 0 else {
                 throw .invalid("volume \(id) has an extended superblock: compact it first")
             }
             // The data file must tell empty files from deletes without SeaweedFS's index.
             try prepareForChange()
             try syncIfDirty()
-            return snapshot
+            guard let thin = data.thin else { return snapshot }
+            let view = DataFile(
+                thin.table.header, local: thin.local, base: thin.base.strict(readsAhead: false))
+            return DataSnapshot(view, length: snapshot.length)
         }
     }
 

@@ -19,8 +19,10 @@ package struct StoredRecord: Sendable {
         }
     }
 
-    fileprivate let data: DataFile
-    fileprivate let entry: IndexEntry
+    let data: DataFile
+    let entry: IndexEntry
+    /// The whole record, if it has been downloaded.
+    var loaded: ByteBuffer?
     /// The append time in Unix nanoseconds (`appendTime`) and the CRC-32C of the data (`checksum`).
     ///
     /// Both are 0 in a handle from ``Volume/unverifiedRecord(_:)``.
@@ -37,6 +39,9 @@ package struct StoredRecord: Sendable {
     package func bytes(from offset: UInt64, limit: Int) throws(NeedleError) -> [UInt8] {
         guard offset < length else { return [] }
         let count = Int(min(length - offset, UInt64(limit)))
+        if let bytes = loaded?.getSlice(at: Int(offset), length: count) {
+            return Array(bytes.readableBytesView)
+        }
         let bytes = try readBuffer(data.file, at: entry.offset + offset, count: count)
         // The last record of a data file may lack its padding.
         return Array(bytes.readableBytesView) + repeatElement(0, count: count - bytes.readableBytes)
@@ -59,9 +64,16 @@ extension Volume {
     ///
     /// Blocks. A corrupt or unreadable record is added to ``damagedKeys``.
     package func storedRecord(_ key: NeedleKey) throws(NeedleError) -> StoredRecord.Lookup {
-        guard var record = try unverifiedRecord(key) else { return .absent }
+        guard let record = try unverifiedRecord(key) else { return .absent }
+        return try verified(record, of: key)
+    }
+
+    func verified(_ record: StoredRecord, of key: NeedleKey) throws(NeedleError)
+        -> StoredRecord.Lookup
+    {
+        var record = record
         let (data, entry) = (record.data, record.entry)
-        switch try verdict(key, entry, in: data) {
+        switch try verdict(key, entry, in: data, bytes: record.loaded) {
         case .intact(let needle):
             (record.appendTime, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
             return isDisposable(needle) ? .absent : .intact(record)

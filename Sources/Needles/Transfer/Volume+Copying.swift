@@ -43,6 +43,14 @@ public struct DataSnapshot: Sendable {
         return DataSnapshot(file, length: length, revision: revision)
     }
 
+    /// The same state for one pass up to `end`, which fetches large pieces from the object store.
+    package func readingAhead(to end: UInt64) -> DataSnapshot {
+        guard let thin = file as? ThinFile, thin.base.watch != nil else { return self }
+        let file = ThinFile(
+            thin.table.header, local: thin.local, base: thin.base.readingAhead(to: end))
+        return DataSnapshot(file, length: length, revision: revision)
+    }
+
     /// The same state, in which a bad sector reads as filler, for a caller that verifies each record.
     package var skippingBadSectors: DataSnapshot {
         var snapshot = self

@@ -13,7 +13,7 @@ package struct FilePages: PageSource, Sendable {
             .filter { (try? $0.file.header())?.belongs(to: format) != false }
     }
 
-    package var candidates: [Int] { Array(0..<format.encoding.ratio.total) }
+    package var candidates: [Int] { Array(0..<format.ratio.total) }
 
     package func fetch(_ requests: [PageRequest]) -> [PageRun?] {
         requests.map { request in

@@ -18,7 +18,7 @@ package struct ParitySum: Sendable {
         blockPages = Int(format.encoding.blockSize) / format.pageSize
     }
 
-    private var ratio: ShardRatio { format.encoding.ratio }
+    private var ratio: ShardRatio { format.ratio }
 
     /// The pages of each row whose parity is not known to be right.
     package var unconfirmed: [Range<Int>] {

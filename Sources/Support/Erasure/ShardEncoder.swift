@@ -17,14 +17,14 @@ package struct ShardEncoder {
     package init(_ format: ShardFormat) {
         self.format = format
         encoding = format.encoding
-        encoding.checksums = Array(repeating: 0, count: encoding.ratio.total)
-        pieces = Array(repeating: [], count: encoding.ratio.total)
+        encoding.checksums = Array(repeating: 0, count: format.ratio.total)
+        pieces = Array(repeating: [], count: format.ratio.total)
     }
 
     /// Computes the next ``pieces``; returns `false` if the shards are complete.
     package mutating func advance(reading input: Input) throws -> Bool {
         guard let run = format.run(from: pageCount) else { return false }
-        let (ratio, blockPages) = (encoding.ratio, Int(encoding.blockSize) / format.pageSize)
+        let (ratio, blockPages) = (format.ratio, Int(encoding.blockSize) / format.pageSize)
         let (row, inner) = pageCount.quotientAndRemainder(dividingBy: blockPages)
         let pages = run.prefix(blockPages - inner)
         for block in row * ratio.data..<(row + 1) * ratio.data {

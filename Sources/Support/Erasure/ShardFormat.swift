@@ -11,6 +11,7 @@ package struct ShardFormat: Sendable, Equatable {
 
     package let volume: VolumeID
     package let encoding: Encoding
+    package let ratio: ShardRatio
     /// The number of pages in each shard.
     package let pageCount: Int
     /// The length of a page with its checksum.
@@ -20,11 +21,12 @@ package struct ShardFormat: Sendable, Equatable {
     /// Returns `nil` unless `encoding` describes written shards of this format.
     package init?(_ encoding: Encoding, of volume: VolumeID) {
         pageSize = Int(encoding.pageSize)
-        guard encoding.kind == .shards, encoding.checksums.count == encoding.ratio.total,
+        guard encoding.kind == .shards, let ratio = encoding.ratio,
+            encoding.checksums.count == ratio.total,
             pageSize > 0, pageSize <= ShardGeometry.pageLimit, encoding.shardSize > 0
         else { return nil }
         self.volume = volume
-        self.encoding = encoding
+        (self.encoding, self.ratio) = (encoding, ratio)
         pageCount = Int(encoding.shardSize) / pageSize
         stride = pageSize + Self.checksumBytes
     }
@@ -32,7 +34,7 @@ package struct ShardFormat: Sendable, Equatable {
     package var fileSize: UInt64 { offset(ofPage: pageCount) }
 
     var layout: ShardLayout {
-        ShardLayout(dataShards: encoding.ratio.data, blockSize: UInt64(encoding.blockSize))
+        ShardLayout(dataShards: ratio.data, blockSize: UInt64(encoding.blockSize))
     }
 
     package func id(of number: Int) -> ShardID {
@@ -48,7 +50,7 @@ package struct ShardFormat: Sendable, Equatable {
 
     /// Returns how many bytes of the base correspond to the first `pages` pages of the shards.
     package func baseBytes(inPages pages: Int) -> UInt64 {
-        min(UInt64(pages * pageSize * encoding.ratio.data), encoding.baseSize)
+        min(UInt64(pages * pageSize * ratio.data), encoding.baseSize)
     }
 
     /// Returns whether the formats differ at most in the checksums of whole shards.

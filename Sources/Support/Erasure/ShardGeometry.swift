@@ -21,13 +21,14 @@ package struct ShardGeometry: Sendable {
     ///
     /// The blocks are the smallest that need no extra row, so the padding is at most one page each.
     package func sizing(_ encoding: Encoding, for baseSize: UInt64) -> Encoding {
-        let share = (baseSize - 1) / UInt64(encoding.ratio.data) + 1
+        guard let ratio = encoding.ratio else { return encoding }
+        let share = (baseSize - 1) / UInt64(ratio.data) + 1
         let rows = (share - 1) / blockLimit + 1
         var sized = encoding
         sized.baseSize = baseSize
         sized.pageSize = UInt32(pageSize)
         sized.blockSize = UInt32(((share - 1) / (rows * pageSize) + 1) * pageSize)
-        sized.checksums = Array(repeating: 0, count: encoding.ratio.total)
+        sized.checksums = Array(repeating: 0, count: ratio.total)
         return sized
     }
 }

@@ -19,7 +19,7 @@ package struct ShardReader {
         self.source = source
     }
 
-    private var ratio: ShardRatio { format.encoding.ratio }
+    private var ratio: ShardRatio { format.ratio }
 
     /// Fills `buffer` with a range that lies within the base.
     package mutating func read(

@@ -4,7 +4,7 @@
 package struct CollectionRule: Sendable, Hashable {
     /// The settings of a rule; the raw values are the names of their flags and parameters.
     package enum Field: String, Sendable, CaseIterable {
-        case replication, ttl, disk, quota, moveAfter, moveTo, encodeAfter, shards
+        case replication, ttl, disk, quota, moveAfter, moveTo, encodeAfter, shards, tierAfter
     }
 
     /// When a volume is erasure-coded.
@@ -24,7 +24,7 @@ package struct CollectionRule: Sendable, Hashable {
     package var ttl: TimeToLive?
     /// The disk types are empty for `hdd`.
     package var diskType, moveTo: String?
-    package var quotaBytes, moveAfterSeconds: UInt64?
+    package var quotaBytes, moveAfterSeconds, tierAfterSeconds: UInt64?
     package var encodeAfter: EncodingAge?
     package var shards: ShardRatio?
 
@@ -39,7 +39,9 @@ package struct CollectionRule: Sendable, Hashable {
     }
 
     /// Whether volumes can become due for a step.
-    package var hasLifeCycle: Bool { moveTo != nil || encodeAfterSeconds != nil }
+    package var hasLifeCycle: Bool {
+        moveTo != nil || encodeAfterSeconds != nil || tierAfterSeconds != nil
+    }
 
     /// Returns whether the name or the pattern matches; a closer rule may still take precedence.
     package func matches(_ collection: String) -> Bool {
@@ -60,6 +62,7 @@ package struct CollectionRule: Sendable, Hashable {
         case .encodeAfter:
             encodeAfter == .never ? "never" : encodeAfterSeconds.map(UnitScale.seconds.text)
         case .shards: shards.map(\.description)
+        case .tierAfter: tierAfterSeconds.map(UnitScale.seconds.text)
         }
     }
 
@@ -96,6 +99,7 @@ package struct CollectionRule: Sendable, Hashable {
             encodeAfter = try value(
                 text == "never" ? .never : UnitScale.seconds.amount(text).map(EncodingAge.seconds))
         case .shards: shards = try value(ShardRatio(parsing: text))
+        case .tierAfter: tierAfterSeconds = try value(UnitScale.seconds.amount(text))
         }
     }
 
@@ -128,6 +132,13 @@ package struct CollectionRule: Sendable, Hashable {
                 "encodeAfter (\(UnitScale.seconds.text(encode))) must be longer than moveAfter "
                     + "(\(UnitScale.seconds.text(move))), because shards stay on their disk type")
         }
+        if let earlier = encodeAfterSeconds ?? moveAfterSeconds, let tier = tierAfterSeconds,
+            tier <= earlier
+        {
+            throw RuleError(
+                "tierAfter (\(UnitScale.seconds.text(tier))) must be longer than moveAfter and encodeAfter, "
+                    + "because tiering is the last step")
+        }
     }
 }
 
@@ -146,6 +157,7 @@ package struct RuleError: Error, Sendable, Hashable, CustomStringConvertible {
             case .disk, .moveTo: "a disk type, such as ssd or hdd"
             case .quota: "a size above 0 with a unit, such as 500GB or 1.5TiB"
             case .moveAfter: "\(age) 7d, from 1s to 255y"
+            case .tierAfter: "\(age) 180d, from 1s to 255y"
             case .encodeAfter: "\(age) 30d, from 1s to 255y, or never"
             case .shards:
                 "the numbers of data and parity shards, such as 10+4, at most "

@@ -97,7 +97,7 @@ package struct SecuritySettings: Sendable, Equatable {
     /// Returns whether `name` is a `WEED_*` variable for a supported section of `security.toml`.
     package static func isVariable(_ name: String) -> Bool {
         guard name.hasPrefix("WEED_") else { return false }
-        return ["JWT", "ACCESS", "GUARD", "GRPC", "HTTPS", "TLS"].contains {
+        return ["JWT", "ACCESS", "GUARD", "GRPC", "HTTPS", "TLS", "TIER"].contains {
             name.hasPrefix("WEED_\($0)_")
         }
     }

@@ -139,7 +139,7 @@ package struct SecuritySources: Sendable {
         let plain = String(decoding: text.utf8.filter { $0 != 0 }, as: UTF8.self).lowercased()
         let signs = [
             ["jwt"], ["grpc"], ["https", "key"], ["https", "client"], ["white_list"],
-            ["guard", "enforce"], ["\\u"], ["\\x"],
+            ["guard", "enforce"], ["tier", "secret_key"], ["\\u"], ["\\x"],
         ]
         return signs.contains { $0.allSatisfy { plain.contains($0) } }
     }

@@ -12,6 +12,8 @@ package final class DirectoryQueues: Sendable {
     package let disk: WorkerPool
     /// Threads for short work on thin replicas, whose reads wait for the shards on other servers.
     let thin = WorkerPool(name: "thin", upTo: 64, waitingLimit: DirectoryQueues.waitingLimit)
+    /// The same for tiered volumes, so that a hanging object store delays no encoded one.
+    let tiered = WorkerPool(name: "tiered", upTo: 128, waitingLimit: DirectoryQueues.waitingLimit)
     /// Threads for deleting and compacting volumes, which may take minutes.
     package let admin = WorkerPool(
         name: "admin", upTo: 4, waitingLimit: DirectoryQueues.waitingLimit)
@@ -45,13 +47,15 @@ package final class DirectoryQueues: Sendable {
         }
     }
 
-    package var pools: [WorkerPool] { [disk, thin, admin, scan] }
+    package var pools: [WorkerPool] { [disk, thin, tiered, admin, scan] }
 
     /// A description of the stall while the disk does not respond; otherwise `nil`.
     package var stall: String? { monitor?.stall }
 
     /// Returns the threads for short work that may read the records of one of the volumes.
-    func readers(of volume: Volume) -> WorkerPool { volume.base == nil ? disk : thin }
+    func readers(of volume: Volume) -> WorkerPool {
+        volume.base.map { $0.kind == .objects ? tiered : thin } ?? disk
+    }
 
     /// Runs a closure that only reads `volume`, and throws if the directory stalls meanwhile.
     func read<R: Sendable>(_ volume: Volume, _ job: @escaping @Sendable () throws -> R) async throws

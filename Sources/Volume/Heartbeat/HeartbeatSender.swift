@@ -143,6 +143,7 @@ extension VolumeService {
         report.heldVolumes = volumes.held.sorted()
         report.diskSpace = diskSpace(statuses, closed: closed)
         (report.hostID, report.rooms) = (configuration.hostID, rooms(statuses, closed: closed))
+        report.hasObjectStore = configuration.objectStore?.isConfigured == true
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
         (report.replicas, report.absences) = (volumes.replicas, volumes.absences)

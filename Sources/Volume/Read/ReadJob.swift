@@ -185,6 +185,7 @@ struct ReadJob: Sendable {
 
     /// Sends a response, first sniffing the content type if the file has none.
     func deliver(_ response: ReadResponse) {
+        limitReadAhead(of: response)
         guard response.needsSniff, case .content(let content, _) = response.body else {
             return transmit(response)
         }
@@ -199,6 +200,23 @@ struct ReadJob: Sendable {
             case .failure(let error as ChunkError): refuse(response, error)
             case .failure(let error): fail(error)
             }
+        }
+    }
+
+    private func limitReadAhead(of response: ReadResponse) {
+        func wanted(_ parts: [ReadPart]) -> [Range<UInt64>] {
+            parts.compactMap {
+                if case .content(let range) = $0, !ask.isHead {
+                    range.start..<range.start + range.length
+                } else {
+                    nil
+                }
+            }
+        }
+        switch response.body {
+        case .content(.file(let file), let range): file.expectReads(of: wanted([.content(range)]))
+        case .parts(.file(let file), let parts, _): file.expectReads(of: wanted(parts))
+        default: break
         }
     }
 
@@ -339,7 +357,9 @@ struct ReadJob: Sendable {
             return recover(from: .failure(500, message: "\(error)\n"))
         }
         if error.isTemporary {
-            if error.lacksShards { context.failures.noteUnavailable() }
+            if error.lacksShards, context.store.volume(fileID.volume)?.base?.kind != .objects {
+                context.failures.noteUnavailable()
+            }
             var response = ReadResponse.failure(503, message: "\(error)\n")
             response.extras = ReadResponse.unavailable.extras
             return recover(from: response)

@@ -53,7 +53,10 @@ package struct ToolGuard {
 
     /// Throws for a thin replica, whose compaction would leave all garbage in the shards.
     package func requireCompactable(_ id: VolumeID) throws(RPCError) {
-        guard service.store.volume(id)?.base != nil else { return }
+        guard let base = service.store.volume(id)?.base else { return }
+        if base.kind == .objects {
+            throw ToolGuard.refusal("volume \(id) is tiered: run `weed volume decode \(id)` first")
+        }
         throw ToolGuard.refusal(
             "volume \(id) is erasure-coded: the masters vacuum it, or run `weed volume vacuum \(id)`"
         )
@@ -76,6 +79,9 @@ package struct ToolGuard {
 
     static func newFileRefusal(_ id: VolumeID) -> NeedleError {
         .readOnly(
-            id, reason: "it is erasure-coded, and takes new files after `weed volume decode \(id)`")
+            id,
+            reason:
+                "it is erasure-coded or tiered, and takes new files after `weed volume decode \(id)`"
+        )
     }
 }

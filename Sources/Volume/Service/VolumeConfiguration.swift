@@ -1,5 +1,6 @@
 public import Access
 public import HTTPServer
+package import Model
 public import Needles
 package import ReplicaControl
 
@@ -43,6 +44,8 @@ public struct VolumeConfiguration: Sendable {
     public var rack = ""
     /// The name of the machine, by which the leader keeps replicas apart; empty to go by the address.
     public var hostID = ""
+    /// The bucket of tiered volumes.
+    package var objectStore: (any ObjectStore)?
     /// The maximum size of an upload as received, in bytes.
     public var fileSizeLimit: UInt64 = 256 << 20
     /// How reads of volumes on other servers are handled.

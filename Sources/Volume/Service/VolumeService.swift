@@ -175,7 +175,8 @@ public final class VolumeService: Sendable {
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let shardEnvironment = ServerShardEnvironment(
             server: replicaEnvironment, replicas: replicas, directories: directories,
-            state: serverState, address: address, locator: master as? any ShardLocator)
+            state: serverState, address: address, locator: master as? any ShardLocator,
+            objectStore: configuration.objectStore)
         unconverted = UnconvertedService(
             UnconvertedHost(
                 ServerUnconvertedEnvironment(base: shardEnvironment, master: master),
@@ -260,6 +261,7 @@ public final class VolumeService: Sendable {
         await parts.publicServer?.shutdown(grace: grace)
         await parts.server?.shutdown(grace: grace)
         peers.http.shutdown()
+        configuration.objectStore?.close()
         await replicaEnvironment.channels.close()
         await shards.stop()
         let (store, all) = (store, directories.all)

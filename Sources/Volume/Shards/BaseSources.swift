@@ -10,12 +10,16 @@ final class BaseSources: Sendable {
         var host: ShardHost?
         var deferred: [Deferred] = []
         var isInUse = false
+        var tiered: Set<VolumeID> = []
     }
 
     private let state = Mutex(State())
 
     /// Whether any base has been asked for.
     var isInUse: Bool { state.withLock { $0.isInUse } }
+
+    /// The volumes that have been on objects since the server started.
+    var tiered: Set<VolumeID> { state.withLock { $0.tiered } }
 
     /// Connects the bases of the replicas that are open already, and all later ones, to `host`.
     func use(_ host: ShardHost?) {
@@ -33,6 +37,7 @@ final class BaseSources: Sendable {
         let deferred = Deferred(name.id, encoding)
         let host = state.withLock { state in
             state.isInUse = true
+            if encoding.kind == .objects { state.tiered.insert(name.id) }
             if state.host == nil { state.deferred.append(deferred) }
             return state.host
         }

@@ -79,7 +79,7 @@ extension VolumeServerPb_ReadShardsRequest {
             runs.count <= ShardRatio.totalLimit,
             runs.reduce(0, { $0 + Int($1.pageCount) }) <= ShardReadBatch.pageLimit,
             runs.allSatisfy({
-                $0.firstPage <= encoding.shardSize && $0.number < encoding.ratio.total
+                $0.firstPage <= encoding.shardSize && $0.number < encoding.ratio?.total ?? 0
             })
         else {
             throw RPCError(

@@ -24,6 +24,8 @@ package final class ShardService: Sendable {
     package let receivers = WorkerPool(name: "receive", upTo: ShardService.uploadLimit)
     /// The number of shards that are being received.
     package let uploads = Atomic(0)
+    /// Threads for the listings of tiered volumes, each of which has at most one queued.
+    private let listers = WorkerPool(name: "tier-check", upTo: 4)
     private let bases: BaseSources
     private let directories: Directories
     private let upkeep = Mutex<[Task<Void, Never>]>([])
@@ -98,7 +100,14 @@ package final class ShardService: Sendable {
             guard bases.isInUse else { return }
             try? await directories.shared.run { host.refreshLocations() }
         }
-        upkeep.withLock { $0 = ticks + [lookups] }
+        let checks = ShardService.everySecond { [bases, listers, start = ContinuousClock.now] in
+            let now = ContinuousClock.now - start
+            let all = bases.tiered.compactMap(store.volume).compactMap(ObjectCheck.init)
+            for (place, check) in all.enumerated() where check.tick(now: now, isProbe: place == 0) {
+                listers.submit { check.run() }
+            }
+        }
+        upkeep.withLock { $0 = ticks + [lookups, checks] }
     }
 
     private static func everySecond(_ work: @escaping @Sendable () async -> Void) -> Task<
@@ -113,7 +122,8 @@ package final class ShardService: Sendable {
         bases.use(nil)
         host.interrupt()
         for task in upkeep.withLock({ exchange(&$0, with: []) }) { task.cancel() }
-        await unlessStalled(directories.all) { [operations, receivers] in
+        await unlessStalled(directories.all) { [operations, receivers, listers] in
+            await listers.end()
             await operations.end()
             await receivers.end()
         }

@@ -62,6 +62,17 @@ import Testing
         #expect(try MasterState(decoding: state.encoded, pages: state.pages).format == .rules)
     }
 
+    @Test(arguments: [false, true]) func aTierRuleSurvivesTheLogAndASnapshot(_ hasRatio: Bool)
+        throws
+    {
+        var rule = try Self.rule("a", [.quota: "1GB", .tierAfter: "180d"])
+        if hasRatio { try rule.set(.shards, to: "4+2") }
+        let (command, state) = (MasterCommand.changeCatalog([Self.adding(rule)]), Self.state(rule))
+        #expect(try MasterCommand(decoding: command.encoded) == command)
+        let restored = try MasterState(decoding: state.encoded, pages: state.pages)
+        #expect(restored.format == .tiers && restored.catalog.rules.all == [rule])
+    }
+
     @Test func theClosestRuleAppliesByTheBytesOfItsName() throws {
         var catalog = Catalog()
         for name in ["log*", "*", "logs-1", "logs-*", "\u{e9}"] {

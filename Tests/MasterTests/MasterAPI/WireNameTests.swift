@@ -23,7 +23,8 @@ import Testing
             "unmounted failed expired removed gone disconnected")
         expect(
             VolumeIssue.Kind.self,
-            "lost onlyStale shardsLost filesLost underReplicated shardsMissing shardDamaged",
+            "lost onlyStale shardsLost objectsLost storeUnreachable",
+            "filesLost underReplicated shardsMissing shardDamaged",
             "damaged incomplete diverged hints",
             "unreplicatedChanges failing silent peerFailure inactive unverified misplaced",
             "shardsMisplaced underProtected encoding converting",
@@ -35,7 +36,7 @@ import Testing
         expect(
             Job.Kind.self, "record reconfigure notify create repair rejoin join move drain balance",
             "placement migrate replication prepare heal audit compare merge accept forget cleanup",
-            "remove delete expire vacuum encode decode convert rebuild rebase retire verify")
+            "remove delete expire vacuum encode decode convert rebuild rebase retire verify tier")
         expect(JobState.self, "waiting running done failed stopped")
         expect(DrainState.self, "running stuck done away stopped")
         expect(

@@ -16,19 +16,24 @@ import Testing
     }
 
     enum Kind {
-        case usual, uneven, withRules, mirrored
+        case usual, uneven, withRules, mirrored, tiered
 
         /// Returns the world at the end of the run.
         func run(seed: UInt64, plant: Plant?) -> World {
             let isEncoding: Bool
             switch self {
             case .usual: isEncoding = plant == nil && hasErasure(seed)
-            case .uneven: isEncoding = true
+            case .uneven, .tiered: isEncoding = true
             case .withRules: isEncoding = seed % 3 == 0
             case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
             }
             let world = World(seed: seed, plant: plant, hasErasure: isEncoding)
             if self == .withRules || plant?.needsRules == true { world.rules = RuleOperator(world) }
+            if self == .tiered {
+                (world.tier, world.rules) = (
+                    TierOperator(world), seed % 5 == 0 ? RuleOperator(world) : nil
+                )
+            }
             if self == .uneven { UnevenCluster(world).run() } else { try? world.run() }
             return world
         }

@@ -55,7 +55,7 @@ struct DiskSurvey {
         var fewest = names.count
         for lost in 0..<1 << names.count where lost.nonzeroBitCount < fewest {
             let left = pieces.reduce(0) { $1.group & lost == 0 ? $0 | $1.number : $0 }
-            if left.nonzeroBitCount < base?.ratio.data ?? 0 || !onlyShards && replicas & ~lost == 0
+            if left.nonzeroBitCount < base?.dataShards ?? 0 || !onlyShards && replicas & ~lost == 0
             {
                 fewest = lost.nonzeroBitCount
             }
@@ -73,7 +73,7 @@ struct DiskSurvey {
         machines.filter { machine in machine.has(id) || shards.contains { $0.machine === machine } }
     }
 
-    var hasAllShards: Bool { Set(shards.map(\.id.number)).count == base?.ratio.total ?? 0 }
+    var hasAllShards: Bool { Set(shards.map(\.id.number)).count == base?.shardCount ?? 0 }
 
     // MARK: Room
 

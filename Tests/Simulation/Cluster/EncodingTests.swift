@@ -505,7 +505,7 @@ extension ShardOperation {
 
 extension World {
     /// Submits a request, and runs until the network holds back one of its shard operations.
-    fileprivate func begin(
+    func begin(
         _ request: JobRequest, for id: VolumeID, line: Int = #line,
         holding: @escaping (ShardOperation) -> Bool
     ) throws {
@@ -519,12 +519,12 @@ extension World {
         (leader?.scheduler.ended ?? []).filter { $0.kind == kind }.sorted { $0.id < $1.id }
     }
 
-    fileprivate func release() {
+    func release() {
         network.holds = { _ in false }
         for deliver in exchange(&network.held, with: []) { deliver() }
     }
 
-    fileprivate func complete(_ request: JobRequest, for id: VolumeID, line: Int = #line) throws {
+    func complete(_ request: JobRequest, for id: VolumeID, line: Int = #line) throws {
         let job = try perform(request, for: id, line: line)
         try expect(job.state == .done, "success, not \(job.error)", line: line)
         try waitForOrder(id, line: line)

@@ -73,7 +73,7 @@ struct ErasureDisturbances {
             return world.pick(from: others).map { clone(file, to: $0) } != nil
         }
         // Losing a base ends many guarantees, so most runs keep enough shards.
-        let isSpare = file.intact.map { world.shards[id].intact($0).count > $0.ratio.data }
+        let isSpare = file.intact.map { world.shards[id].intact($0).count > $0.dataShards }
         guard isSpare != false || world.chance(disturbance == .shardLoss ? 10 : 40) else {
             return false
         }

@@ -77,7 +77,7 @@ final class Connection: @unchecked Sendable {
             directories: report.hasFailedDisk ? [] : directories.map { ($0.name, $0.path) },
             diskTypes: machine.diskTypes,
             level: machine.world.plant == .ownDisks ? .shards : .current,
-            isSilent: isSilent, peerFailures: report.peerFailures)
+            isSilent: isSilent, peerFailures: report.peerFailures, hasObjectStore: true)
     }
 
     /// Messages may be late, but keep their order.
@@ -330,7 +330,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
 
     // MARK: ClusterEnvironment
 
-    func newEncoding(_ ratio: ShardRatio) -> Encoding {
+    func newEncoding(_ ratio: ShardRatio?) -> Encoding {
         let error = world.oracle.haveClocksStepped ? Oracle.clockError : 0
         let time = World.origin + world.now + world.pick(-error...error)
         return Encoding(

@@ -158,7 +158,7 @@ import Testing
             try world.waitForOrder(id)
             try world.expect(world.diskTypes(of: id).allSatisfy(\.isEmpty), "nothing on an SSD")
             try world.expect(
-                world.shards.basesInUse(of: id).first?.ratio.total == 3, "the rule's ratio")
+                world.shards.basesInUse(of: id).first?.shardCount == 3, "the rule's ratio")
         }
     }
 

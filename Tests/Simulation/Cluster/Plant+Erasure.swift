@@ -28,7 +28,9 @@ extension World {
     }
 
     func planted(_ base: any BaseSource, of id: VolumeID, on machine: Machine) -> any BaseSource {
-        guard plant == .tableScan || plant == .unreachableBase else { return base }
+        guard plant == .tableScan || plant == .unreachableBase || plant == .storeOutage else {
+            return base
+        }
         let own = plant == .tableScan ? machine.disk.content(machine.paths(id).data) : nil
         return PlantedBase(base: base, ownFile: own.map { Inode(durable: $0) })
     }
@@ -49,6 +51,13 @@ extension World {
         return status
     }
 
+    /// A tiered volume that seems to have no files is rewritten by the vacuum.
+    func plantedInfo(of volume: Volume) -> VolumeInfo {
+        var info = volume.info
+        if plant == .tieredVacuum, volume.base != nil { info.deleteCount = info.fileCount }
+        return info
+    }
+
     func planted(_ room: DirectoryRoom) -> DirectoryRoom {
         var room = room
         if plant == .minFreeSpace { room.usableBytes = room.freeBytes }
@@ -64,6 +73,11 @@ extension World {
     }
 
     func plantRetirement(in row: inout VolumeRow, by leader: Leader) {
+        if plant == .pendingObjects, let old = register.catalog[row.id],
+            !row.encodings.retired.isEmpty
+        {
+            row.encodings = old.encodings
+        }
         guard plant == .acceptedLoss, leader.scheduler.running[row.id]?.kind == .accept,
             let listed = register.catalog[row.id]?.encodings.listed
         else { return }

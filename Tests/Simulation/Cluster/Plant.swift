@@ -99,6 +99,23 @@ enum Plant: String, CaseIterable, Sendable {
     /// A disk is not probed while it is idle.
     case idleProbe
 
+    /// Replicas always report their objects as readable.
+    case objectStatus
+    /// Only the uploader has to see the objects.
+    case allMembersFind
+    /// A store that does not answer counts as damage.
+    case storeOutage
+    /// A decode goes on after a record that the store has changed.
+    case changedRecord
+    /// A prune deletes the objects that the catalog does not list.
+    case unlistedObjects
+    /// Objects are deleted as soon as they are retired.
+    case onlyPruneDeletes
+    /// An unfinished upload is never retired.
+    case pendingObjects
+    /// The vacuum rewrites a tiered volume.
+    case tieredVacuum
+
     /// A rebase leaves out the tombstones for deleted files of the base.
     case tombstone
     /// A rebase takes any record of the base with the same key for the replica's file.
@@ -224,6 +241,10 @@ enum Plant: String, CaseIterable, Sendable {
             [9]
         case .tombstone, .fingerprint, .tableScan: [10]
         case .unreachableBase, .departedHolder: [11]
+        case .objectStatus, .pendingObjects, .tieredVacuum, .allMembersFind: [0]
+        case .storeOutage, .changedRecord: [0, 10, 11]
+        case .unlistedObjects: [21]
+        case .onlyPruneDeletes: [12]
         default: [1, 2]
         }
     }
@@ -242,6 +263,7 @@ extension World {
             status.base = register.catalog[id]?.encodings.listed.last?.encoding
         }
         if plant == .outdatedMember { status.hasUsedEpochs = false }
+        if plant == .objectStatus { status.objectFault = nil }
         if plant == .witness { status.isWitness = true }
         if plant == .health { status.hasUnreplicatedChanges = false }
         // These replicas have opened alone, which would get them compared in spite of the bug.
@@ -323,6 +345,10 @@ extension World {
         var directive = directive
         plantRepair(directive, at: server)
         if plant == .openID { directive.openID = server.status(directive.volume)?.openID ?? 0 }
+        if plant == .changedRecord, case .rebase(var rebase) = directive.action {
+            rebase.acceptsLoss = true
+            directive.action = .rebase(rebase)
+        }
         if plant == .rebaseEpoch, case .rebase = directive.action {
             directive.epoch = server.status(directive.volume)?.epoch ?? 0
         }

@@ -54,6 +54,7 @@ final class RuleOperator: @unchecked Sendable {
                     world.chance(15) ? .never : .seconds((rule.moveAfterSeconds ?? 0) + 1)
                 rule.shards = world.erasure.anyRatio
             }
+            if world.tier != nil, world.chance(70) { rule.tierAfterSeconds = 4 }
         }
         set(rule)
     }
@@ -98,8 +99,8 @@ final class RuleOperator: @unchecked Sendable {
             && leader === world.leader
         {
             let place =
-                job.kind == .encode
-                ? "encode" : job.source === job.target ? "move within a server" : "move"
+                [.encode, .tier].contains(job.kind)
+                ? "\(job.kind)" : job.source === job.target ? "move within a server" : "move"
             world.coverage.count("steps: \(place)")
             if world.isFaulty {
                 if world.chance(25) {
@@ -115,8 +116,12 @@ final class RuleOperator: @unchecked Sendable {
                 (World.origin + world.now) / second
                 - Int(members.map(\.info.modifiedAtSecond).max() ?? 0)
             let isBegun = job.kind == .migrate && members.contains { $0.diskType == rule?.moveTo }
-            guard let due = job.kind == .encode ? rule?.encodeAfterSeconds : rule?.moveAfterSeconds,
-                isBegun || age >= due, job.kind == .encode || job.diskType == rule?.moveTo
+            let due =
+                job.kind == .tier
+                ? rule?.tierAfterSeconds
+                : job.kind == .encode ? rule?.encodeAfterSeconds : rule?.moveAfterSeconds
+            guard let due, isBegun || age >= due,
+                [.encode, .tier].contains(job.kind) || job.diskType == rule?.moveTo
             else {
                 return world.fail(
                     18,
@@ -138,11 +143,17 @@ final class RuleOperator: @unchecked Sendable {
     func problem(of id: VolumeID) -> String? {
         let holders = world.machines.filter { $0.has(id) }
         guard let rule, let row = world.oracle.volumes[id]?.row, row.stage != .deleted,
-            world.shards.basesInUse(of: id).isEmpty,
+            world.shards.basesInUse(of: id).allSatisfy({
+                $0.kind == .shards && rule.tierAfterSeconds != nil
+            }),
             holders.contains(where: { $0.server?.volumes[id]?.info.files ?? 0 > 0 })
         else { return nil }
         let isDamaged = world.health(of: id)?.has(.damaged) == true
         let isListed = report(of: id).obstacle != nil
+        if rule.tierAfterSeconds != nil {
+            return isListed && isDamaged
+                ? nil : "it is not tiered: \(report(of: id).obstacle ?? "no obstacle is listed")"
+        }
         if let type = rule.moveTo,
             holders.contains(where: { $0.directory(of: id).diskType != type })
         {

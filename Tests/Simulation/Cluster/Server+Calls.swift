@@ -108,7 +108,7 @@ extension Server {
         case .measureGarbage(let id):
             let volume = try volume(id)
             return CallResult(
-                garbage: volume.info.reclaimableShare(
+                garbage: world.plantedInfo(of: volume).reclaimableShare(
                     on: volume.base, hasDamage: volume.damagedFileCount > 0))
         case .compact(let id):
             try volume(id).discardCompaction()

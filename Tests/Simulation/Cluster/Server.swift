@@ -94,6 +94,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             ShardNetwork(server: self),
             geometry: machine.sizes.isEmpty
                 ? ShardGeometry(pageSize: 128, blockLimit: 256) : ShardGeometry(),
+            objectWriter: ObjectWriter(partBytes: 256, lanes: 1),
             scrubPeriod: world.scrubsAmongFaults == nil ? 0 : World.scrubPeriod, logger: logger)
         for (number, directory) in machine.directories.enumerated() {
             shards?.open(
@@ -242,6 +243,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
         if world.chance(20) { for volume in openVolumes { host.claim(volume) } }
         shards?.refreshLocations()
+        for check in openVolumes.compactMap(ObjectCheck.init) where check.tick(now: now) {
+            check.run()
+        }
         for number in machine.directories.indices { shards?.tick(directory: number) }
         hasUnnoticedLoss = false
         if isHeartbeatDue || connection?.isUsable != true || world.now >= lastHeartbeat + 5 * second
@@ -290,7 +294,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 continue
             }
             report.replicas[volume.id] = Report.Entry(
-                info: world.rules?.planted(volume.info, on: machine) ?? volume.info,
+                info: world.rules?.planted(volume.info, on: machine)
+                    ?? world.plantedInfo(of: volume),
                 status: world.planted(status, of: volume.id, at: self),
                 isHeld: volume.hold != .none,
                 directory: machine.directory(of: volume.id).id)

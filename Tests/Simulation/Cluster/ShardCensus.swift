@@ -59,15 +59,23 @@ struct ShardCensus {
     }
 
     /// Returns what all copies of all shards together have at a place.
-    mutating func content(at place: BasePlace, of volume: VolumeID) -> Content {
+    mutating func content(at place: BasePlace, of volume: VolumeID, bucket: SimulatedBucket?)
+        -> Content
+    {
         if let known = contents[place] { return known }
         let sources = files.filter { $0.id.encoding == place.encoding.id }
         let base = ShardHost.base(
             place.encoding, of: volume, files: sources.map { ($0.id.number, $0.handle) })
         var bytes = [UInt8](repeating: 0, count: Int(Record.length(size: place.size, version: 3)))
         var content = Content.damaged
-        let isRead = unsafe bytes.withUnsafeMutableBytes {
+        var isRead = unsafe bytes.withUnsafeMutableBytes {
             (try? unsafe base.read(into: $0, at: place.offset)) != nil
+        }
+        if place.encoding.kind == .objects,
+            let found = bucket?.bytes(
+                place.offset..<place.offset + UInt64(bytes.count), of: place.encoding, in: volume)
+        {
+            (bytes, isRead) = (found, true)
         }
         if isRead,
             let needle = try? StoredNeedle(
@@ -79,6 +87,12 @@ struct ShardCensus {
         contents[place] = content
         return content
     }
+}
+
+extension Encoding {
+    /// The numbers of shards that are needed, and that exist; objects have none.
+    var dataShards: Int { ratio?.data ?? 0 }
+    var shardCount: Int { ratio?.total ?? 0 }
 }
 
 extension Machine {

@@ -28,7 +28,8 @@ final class ShardChecker {
     subscript(id: VolumeID) -> ShardCensus { censuses[id] ?? ShardCensus() }
 
     func content(at place: BasePlace, of id: VolumeID) -> Content {
-        let content = censuses[id, default: ShardCensus()].content(at: place, of: id)
+        let content = censuses[id, default: ShardCensus()].content(
+            at: place, of: id, bucket: world.tier?.bucket)
         if content == .damaged {
             unreadable.insert(place)
             if let time = lost[place.encoding.id], let history = world.oracle.volumes[id] {
@@ -68,7 +69,7 @@ final class ShardChecker {
     private func noteLoss(of file: ShardCensus.File) {
         guard let encoding = file.intact else { return }
         faults[file.id] = world.now
-        if self[file.id.volume].intact(encoding).count < encoding.ratio.data {
+        if self[file.id.volume].intact(encoding).count < encoding.dataShards {
             lost[encoding.id] = world.now
         }
     }
@@ -89,6 +90,25 @@ final class ShardChecker {
             for file in recount(id, changed: changed) { noteLoss(of: file) }
             world.losses.rereadBases(of: id, verifiedAt: nil)
         }
+    }
+
+    func noteLoss(of folder: ObjectFolder) {
+        lost[folder.encoding] = world.now
+        noteFault()
+    }
+
+    /// Invariant 21: objects are deleted only if they are retired, and hold the last copy of nothing.
+    func checkPruning(of folder: ObjectFolder) {
+        guard let retirement = retirements[folder.encoding] else {
+            return world.fail(21, "\(folder.prefix) is deleted, but was never retired")
+        }
+        _ = recount(folder.volume)
+        // `checkBases` has made sure that only a disk from the past can still use it.
+        if let used = basesInUse(of: folder.volume).first(where: { $0.id == folder.encoding }) {
+            excuseKeys(in: used, of: folder.volume, by: .shardsDeletedMeanwhile)
+        }
+        lost[folder.encoding] = world.now
+        world.losses.rereadBases(of: folder.volume, verifiedAt: retirement)
     }
 
     // MARK: 9: a base in use is ready, and keeps its shards
@@ -142,7 +162,7 @@ final class ShardChecker {
     /// Checks an encoding that a leader begins to rely on.
     func checkVerified(_ encoding: Encoding, of id: VolumeID, by leader: Leader) {
         let intact = self[id].intact(encoding)
-        for number in 0..<encoding.ratio.total where !intact.contains(number) {
+        for number in 0..<encoding.shardCount where !intact.contains(number) {
             let shard = ShardID(volume: id, encoding: encoding.id, number: number)
             guard faults[shard] ?? -1 < leader.shardVerifications[shard] ?? .max else { continue }
             world.fail(9, "the leader relies on \(shard), which is not intact")
@@ -164,8 +184,9 @@ final class ShardChecker {
         where entry.isReady && before?.encodings[entry.encoding.id]?.isReady == false {
             guard let leader, job?.step == .erasure(.confirm) else { continue }
             checkVerified(entry.encoding, of: id, by: leader)
-            world.coverage.count("encodings")
+            world.coverage.count(entry.encoding.kind == .objects ? "uploads" : "encodings")
         }
+        world.tier?.plantDeletion(after: row)
         checkBases(of: id)
     }
 
@@ -211,7 +232,7 @@ final class ShardChecker {
                 file.id.encoding == base.id && file.intact ?? base == base
                     && leader.connections.contains { $0.machine === file.machine }
             }
-            let isComplete = (0..<base.ratio.total).allSatisfy { number in
+            let isComplete = (0..<base.shardCount).allSatisfy { number in
                 reachable.contains { $0.id.number == number }
                     || world.machines.contains { $0.server?.hasUnnoticedLoss == true }
             }
@@ -238,11 +259,12 @@ final class ShardChecker {
                 file.path.hasPrefix(file.machine.directories[$0].path)
             } ?? true
         }
-        guard used.count == base.ratio.total, self[id].intact(base).count == used.count,
+        guard used.count == base.shardCount, self[id].intact(base).count == used.count,
             used.allSatisfy({ $0.intact == base })
         else { return "it does not have one intact copy of each shard" }
         let domains = used.map { $0.machine.name(of: row.encodings.domain) }
-        guard domains.allSatisfy({ name in domains.count { $0 == name } <= base.ratio.parity }),
+        guard
+            domains.allSatisfy({ name in domains.count { $0 == name } <= base.ratio?.parity ?? 0 }),
             !used.contains(where: isLeaving)
         else { return "its shards are not where they should be" }
         return nil
@@ -258,7 +280,9 @@ final class ShardChecker {
     /// Returns whether these machines can hold the shards of a volume.
     func fit(_ row: VolumeRow, on machines: [Machine]) -> Bool {
         let domains = Set(machines.map { $0.name(of: row.encodings.domain) }).count
-        return basesInUse(of: row.id).allSatisfy { domains * $0.ratio.parity >= $0.ratio.total }
+        return basesInUse(of: row.id).allSatisfy {
+            domains * ($0.ratio?.parity ?? 0) >= $0.shardCount
+        }
     }
 
     func describe(_ id: VolumeID) -> String {

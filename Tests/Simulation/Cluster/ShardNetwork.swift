@@ -15,6 +15,7 @@ struct ShardNetwork: ShardEnvironment {
     let server: Server
 
     var world: World { server.world }
+    var objectStore: (any ObjectStore)? { BucketClient(server: server) }
     var now: Duration { server.now }
     var wallClock: UInt64 { server.wallClock }
 
@@ -167,6 +168,9 @@ extension Server {
 
     private func perform(_ sent: ShardOperation, _ permit: Permit) throws(StepError) -> ShardReply {
         let operation = world.planted(sent, at: self)
+        if operation.findsObjects {
+            return world.plant == .allMembersFind ? ShardReply() : try shardHost.perform(operation)
+        }
         if let seaweedFS, seaweedFS.handles(operation) {
             let takeover = world.takeovers[operation.volume]
             if case .remove = operation { takeover?.checkRemoval(by: self, permit) }
@@ -197,6 +201,7 @@ extension ShardOperation {
         case .write(let write): write.volume.id
         case .extract(let extraction): extraction.volume.id
         case .freeze(let name, _): name.id
+        case .findObjects(let id, _, _): id
         case .verify(let id), .remove(let id, _), .locate(let id): id.volume
         }
     }
@@ -209,6 +214,8 @@ extension ShardOperation {
         case .extract(let extraction): "extract volume \(volume) (\(extraction.encoding.id.short))"
         case .freeze(_, let label): "seal volume \(volume) as \(label.short)"
         case .verify(let id): "verify \(id)"
+        case .findObjects(_, let encoding, _):
+            "find the objects of volume \(volume) (\(encoding.id.short))"
         case .remove(let id, _): "remove \(id)"
         case .locate(let id): "locate the shards of volume \(volume) (\(id.encoding.short))"
         }

@@ -209,7 +209,7 @@ final class UnevenCluster {
                 .encode(ratio, force: false), for: id, fits: fitting.contains { $0 == ratio })
         case .vacuum:
             let fits =
-                survey.base.map { survey.encodeFits($0.ratio, domain) } ?? survey.compactionFits
+                survey.base?.ratio.map { survey.encodeFits($0, domain) } ?? survey.compactionFits
             try perform(.vacuum(threshold: 0.01, isAutomatic: false), for: id, fits: fits)
         case .decode:
             try perform(

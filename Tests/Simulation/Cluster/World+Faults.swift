@@ -277,7 +277,7 @@ extension World {
             let losesBase =
                 hasErasure
                 && shards.basesInUse(of: id).contains {
-                    shards[id].intact($0, without: machine).count < $0.ratio.data
+                    shards[id].intact($0, without: machine).count < $0.dataShards
                 }
             if only == nil, losesBase { return true }
             guard only ?? id == id, let row = oracle.volumes[id]?.row, row.mode == .epochs,

@@ -33,6 +33,8 @@ final class World: @unchecked Sendable {
     private(set) lazy var losses = LossChecker(self)
     private(set) lazy var merges = MergeLog(self)
     private(set) lazy var shards = ShardChecker(self)
+    /// `nil` in a run without an object store.
+    var tier: TierOperator?
     /// Changes rules and checks what follows from them; `nil` in a run without disk types.
     var rules: RuleOperator?
     /// The site that this world is in a ``MirrorWorld``, whose ledger replaces the oracle.
@@ -201,6 +203,7 @@ final class World: @unchecked Sendable {
         }
         guard hasErasure else { return }
         if rules == nil, chance(25) { timeline.after(2 * second) { self.erasure.addTakeover() } }
+        if let tier { timeline.after(2 * second) { tier.actRepeatedly() } }
         settings.encodeRatio = erasure.anyRatio
         if chance(25) { settings.encodeAfter = .seconds(1) }
         // Volumes that are always encoded would never be due for a step.
@@ -352,7 +355,7 @@ extension VolumeRow {
             "\(world.machine(with: $0.directory)?.address.host ?? "gone") \($0.role)"
         }
         let listed = encodings.listed.map {
-            "\($0.encoding.id.short) \($0.encoding.ratio) \($0.isReady ? "ready" : "pending")"
+            "\($0.encoding.id.short) \($0.encoding.ratio?.description ?? "objects") \($0.isReady ? "ready" : "pending")"
         }
         let parts = roles + listed + encodings.retired.map { "\($0.short) retired" }
         return "volume \(id) \(replication) \(stage) \(mode) epoch \(memberEpoch)/\(epoch) "

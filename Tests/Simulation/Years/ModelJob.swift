@@ -263,6 +263,14 @@ final class ModelJob {
             )
             written = encoding
             try write(encoding, to: targets)
+        case .upload(let source):
+            var encoding = Encoding(id: cluster.newID(), ratio: nil, startedAt: cluster.now)
+            update { $0.encodings.list(encoding, isReady: false) }
+            (encoding.baseSize, encoding.pageSize, encoding.checksums) = (
+                replica(in: source)?.size ?? 8, 16 << 20, [1]
+            )
+            written = encoding
+        case .findObjects: break
         case .confirm: update { row in written.map { row.encodings.list($0, isReady: true) } }
         case .rebuild(let encoding, let targets):
             if let encoding = base(.existing(encoding)) { try write(encoding, to: targets) }

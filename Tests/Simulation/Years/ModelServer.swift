@@ -76,7 +76,7 @@ final class ModelDisk {
             used += replica.diskBytes
             compaction = max(
                 compaction, replica.isThin ? replica.localSize + files * 104 : rewritten)
-            decoding = max(decoding, replica.isThin ? rewritten : 0)
+            decoding = max(decoding, replica.status.base?.kind == .shards ? rewritten : 0)
             deletes += files
         }
         let sets = shardSets ?? measureShards()
@@ -138,7 +138,7 @@ final class ModelServer {
         let names = disks.map(\.name)
         var heartbeat = Heartbeat(
             server: ServerIdentity(id: url, url: url, directories: Set(names), disks: names))
-        heartbeat.level = .current
+        (heartbeat.level, heartbeat.server.hasObjectStore) = (.current, true)
         for disk in disks { addSpace(of: disk, to: &heartbeat) }
         let ids = isFull ? disks.flatMap(\.replicas.keys) : Array(changed)
         var listed: [VolumeInfo] = []

@@ -85,6 +85,15 @@ struct Scenario {
         users.append(slow)
     }
 
+    /// Ends every collection's life cycle in the object store.
+    mutating func addTier() {
+        for (index, rule) in users.map(\.rule).enumerated() {
+            users[index].rule.tierAfterSeconds =
+                (rule.encodeAfterSeconds ?? rule.moveAfterSeconds ?? 20 * stepSeconds) + 5
+                * stepSeconds
+        }
+    }
+
     /// Returns the bytes that the disks of a type hold, apart from the room to vacuum.
     func capacity(of type: String) -> Double {
         servers.joined().filter { $0.type == type }.reduce(0) {

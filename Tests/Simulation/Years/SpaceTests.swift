@@ -277,6 +277,22 @@ import Testing
         #expect(zip(before, site.cluster.disks).allSatisfy { $1.space.free > $0 + 7 * gibibyte })
     }
 
+    @Test(arguments: ["never", "1d"]) func theTierFreesDisksThatHaveNoRoomToCompact(
+        _ encodeAfter: String
+    ) throws {
+        let site = try Site(
+            Array(repeating: [("", 200)], count: 3), replication: 1,
+            rule: [.encodeAfter: encodeAfter, .shards: "4+2", .tierAfter: "5d"])
+        let volume = try site.upload(20 << 10)
+        site.wait(2 * day)
+        for disk in site.cluster.disks { disk.temporaryBytes = disk.space.usable + 1 }
+        let copies = volume.replicas.count
+        site.delete(0.05, in: volume)
+        site.wait(6 * day)
+        #expect(volume.replicas.map(\.isThin) == Array(repeating: true, count: copies))
+        #expect(site.cluster.disks.allSatisfy { $0.shards.isEmpty })
+    }
+
     @Test func anOperatorMovesAllReplicasToAnotherDiskType() throws {
         let site = try Site(Array(repeating: [("ssd", 400), ("", 400)], count: 2), replication: 1)
         let volume = try site.upload(1)

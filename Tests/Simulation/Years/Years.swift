@@ -36,6 +36,8 @@ struct Violation: Error, CustomStringConvertible {
         case recovery
         /// A volume gets no new file after its window, unless the leader had no other.
         case closing
+        /// A volume is tiered soon after its rule's age, however full the disks are.
+        case tiering
     }
 
     let invariant: Invariant
@@ -68,7 +70,9 @@ final class Years {
 
     init(seed: UInt64, plant: Plant? = nil, duration: UInt64? = nil, steps: Int = 200) {
         random = SeededGenerator(seed: seed)
-        scenario = Scenario(&random, duration: duration, steps: steps)
+        var drawn = Scenario(&random, duration: duration, steps: steps)
+        if seed.isMultiple(of: 7) { drawn.addTier() }
+        scenario = drawn
         var withFiller = scenario
         withFiller.users.append(Self.filler)
         cluster = ModelCluster(withFiller, seed: seed, plant: plant)
@@ -78,6 +82,7 @@ final class Years {
     func run() throws(Violation) {
         for step in 0..<scenario.steps {
             pass(scenario.stepSeconds)
+            try checkTiered()
             if Int.random(in: 0..<25, using: &random) == 0 { cluster.elect() }
             for number in scenario.users.indices { try upload(for: number) }
             // The first half of a run is long enough for every lifetime and age to have passed.
@@ -176,13 +181,24 @@ final class Years {
 
     // MARK: Invariants
 
+    private func checkTiered() throws(Violation) {
+        for volume in cluster.sortedVolumes
+        where volume.liveFiles > 0 && volume.replicas[0].status.base?.kind != .objects {
+            guard let age = volume.users.rule.tierAfterSeconds,
+                cluster.now > volume.lastWrite + age + 3 * scenario.stepSeconds
+            else { continue }
+            throw Violation(
+                invariant: .tiering, text: "volume \(volume.id) is overdue\n\(cluster.summary)")
+        }
+    }
+
     private func checkIsOpen(_ volume: ModelVolume) throws(Violation) {
         cluster.events["assigns", default: 0] += 1
         let users = volume.users
         let isMoved = volume.replicas.allSatisfy { $0.disk.hardware.type == users.rule.moveTo }
         let ages = [
             users.ttl.isNone ? nil : users.ttl.seconds, isMoved ? nil : users.rule.moveAfterSeconds,
-            users.rule.encodeAfterSeconds,
+            users.rule.encodeAfterSeconds, users.rule.tierAfterSeconds,
         ]
         guard let first = volume.firstWrite, let age = ages.compactMap(\.self).min(),
             volume.peakSize >= Scenario.volumeSizeLimit / 16,

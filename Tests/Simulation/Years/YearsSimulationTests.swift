@@ -68,7 +68,7 @@ import Testing
         guard outcome.seeds >= 100 else { return }
         #expect((outcome.seedsLackingSlots + outcome.seedsLackingBalance) * 10 <= outcome.seeds)
         for event in [
-            "migrate", "encode", "vacuum", "balance", "fallbacks", "steps with early moves",
+            "migrate", "encode", "tier", "vacuum", "balance", "fallbacks", "steps with early moves",
             "recoveries",
         ] {
             #expect(outcome.events[event] != nil, "no seed had \(event)")

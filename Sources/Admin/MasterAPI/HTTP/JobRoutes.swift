@@ -38,8 +38,8 @@ struct JobRoutes {
         switch route {
         case .job where try parameters.flag("dryRun"):
             // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
-            guard ["encode", "decode", "discardShards"].contains(parameters["kind"]) else {
-                throw Refusal(400, "dryRun needs the kind encode, decode or discardShards")
+            guard ["encode", "tier", "decode", "discardShards"].contains(parameters["kind"]) else {
+                throw Refusal(400, "dryRun needs the kind encode, tier, decode or discardShards")
             }
             return try plan(parameters)
         case .plan: return try plan(parameters)
@@ -265,6 +265,7 @@ extension LeaderView {
                 try parameters.ratio(), force: try parameters.flag("force"),
                 domain: try parameters.failureDomain())
         case "decode": return .decode(force: try parameters.flag("force"))
+        case "tier": return .tier
         case "verifyShards": return .verifyShards
         case "discardShards": return .discardShards
         case "replication": return .setReplication(try parameters.requiredReplication())
@@ -272,7 +273,7 @@ extension LeaderView {
             throw Refusal(
                 400,
                 "kind is required: repair, replication, migrate, remove, discard, delete, merge, accept, "
-                    + "forget, encode, decode, verifyShards or discardShards"
+                    + "forget, encode, tier, decode, verifyShards or discardShards"
             )
         }
     }

@@ -12,7 +12,8 @@ extension Advice {
         let protection = ProtectionAdvice(advice: self)
         let unreadable = [
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
-            LostFilesAdvice(advice: self).issue,
+            LostFilesAdvice(advice: self).issue, TierAdvice(advice: self).lost,
+            TierAdvice(advice: self).unreachable,
         ]
         let atRisk = [
             underReplicated, shards.missing, shards.damaged, shards.unconverted(.shardsMissing),
@@ -69,7 +70,7 @@ extension Advice {
             : "Restart \(stopped.listed(5)) with the same directories: "
                 + command("volume -dir=<directory>") + "."
         // Forgetting a volume would abandon the files that its shards can still restore.
-        let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] }
+        let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] && !$0.set.isTiered }
         let ids = hopeless.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
         var options =
             ids.isEmpty
@@ -78,6 +79,11 @@ extension Advice {
                 "If they are lost for good, run this and then restore them from a backup, if any: "
                     + command("volume forget \(ids)")
             ]
+        if let tiered = volumes.first(where: \.set.isTiered) {
+            options.append(
+                "If the replicas of a tiered volume are lost for good, \(tiered.set.rescueFromObjects)"
+            )
+        }
         if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),
             let decode = remedy(.lost, of: encoded)
         {

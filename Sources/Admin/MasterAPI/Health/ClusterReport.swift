@@ -68,7 +68,9 @@ extension ClusterView.LeaderHealth {
         json.field("volumesUnavailable", count(.lost) + count(.onlyStale))
         json.field("volumesDiverged", health.count(.diverged))
         json.field("volumesInCompatibilityMode", health.count(.compatibility))
-        json.field("volumesEncoded", view.topology.encodedVolumes.count)
+        let bases = view.topology.baseTotals
+        json.field("volumesEncoded", bases.encoded)
+        if bases.tiered > 0 { json.field("volumesTiered", bases.tiered) }
         json.field("volumesLackingShards", count(.shardsLost) + count(.shardsMissing))
         json.field("catalog", view.topology.catalog.isEnabled)
         if let mirror = view.mirror { json.object("mirror", mirror.write) }
@@ -85,6 +87,7 @@ extension ClusterSummary {
                     $0.field("copies", count.copies)
                     $0.field("volumes", count.volumes)
                     if let ratio = count.ratio { $0.field("ratio", ratio) }
+                    if count.isTiered == true { $0.field("isTiered", true) }
                 }
             }
         }

@@ -16,7 +16,7 @@ struct ClusterSummary {
     let freeBytes: UInt64
     /// The connected volumes by their configured number of copies, fewest copies first.
     ///
-    /// Erasure-coded volumes follow, by ratio.
+    /// Erasure-coded volumes follow by ratio, and tiered ones come last.
     let copies: [CopyCount]
     /// The losses that every connected encoded volume survives; `nil` if there is none.
     private(set) var protection: Protection?
@@ -39,11 +39,16 @@ struct ClusterSummary {
         }
         if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
         var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
+        var tiered: [Int: Int] = [:]
         for id in topology.encodedVolumes.keys {
             guard let volume = topology.encodedVolumes[id], let entry = topology.volumes[id]
             else { continue }
-            let (ratio, members, own) = (volume.ratio, volume.members, volume.protection)
+            let (members, own) = (volume.members, volume.protection)
             byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
+            guard let ratio = volume.ratio else {
+                tiered[members, default: 0] += 1
+                continue
+            }
             protection = Protection(weakerOf: protection ?? own, own)
             let sum = byRatio[ratio] ?? (members, 0)
             byRatio[ratio] = (min(sum.members, members), sum.volumes + 1)
@@ -52,7 +57,9 @@ struct ClusterSummary {
             CopyCount(copies: $1.members, volumes: $1.volumes, ratio: $0.description)
         }
         let plain = byCopies.filter { $0.value > 0 }.sorted { $0.key < $1.key }
-        copies = plain.map { CopyCount(copies: $0, volumes: $1) } + encoded
+        copies =
+            plain.map { CopyCount(copies: $0, volumes: $1) } + encoded
+            + tiered.sorted(by: <).map { CopyCount(copies: $0, volumes: $1, isTiered: true) }
         usable = bySetting.sorted {
             $0.value == $1.value ? $0.key.isBefore($1.key) : $0.value > $1.value
         }

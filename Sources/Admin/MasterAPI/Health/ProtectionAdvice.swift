@@ -11,11 +11,14 @@ struct ProtectionAdvice {
     let advice: Advice
 
     private func volumes(where isWanted: (EncodedVolume) -> Bool) -> [(
-        id: VolumeID, volume: EncodedVolume
+        id: VolumeID, volume: EncodedVolume, ratio: ShardRatio
     )] {
         let all = advice.view.topology.encodedVolumes
         return (advice.only.map { [$0] } ?? Array(all.keys)).compactMap { id in
-            all[id].flatMap { isWanted($0) ? (id, $0) : nil }
+            guard let volume = all[id], let ratio = volume.ratio, isWanted(volume) else {
+                return nil
+            }
+            return (id, volume, ratio)
         }
     }
 
@@ -24,7 +27,7 @@ struct ProtectionAdvice {
         guard let first = volumes.first else { return nil }
         let shards = advice.view.health(of: first.id)?.set.shards ?? []
         let ratio = EncodingForecast.ratio(
-            survivingOneOf: shards.hostCount, otherThan: first.volume.ratio)
+            survivingOneOf: shards.hostCount, otherThan: first.ratio)
         let other = ratio.map {
             ". Or use more parity: " + advice.command("volume encode -shards=\($0) \(first.id)")
         }
@@ -34,7 +37,7 @@ struct ProtectionAdvice {
                 + " not survive the loss of a host, as replicas would",
             reasons: Advice.reasons(
                 volumes.prefix(Health.exampleLimit).map {
-                    ($0, "one machine has more than \($1.ratio.parity) of the \($1.ratio) shards")
+                    ($0, "one machine has more than \($2.parity) of the \($2) shards")
                 }),
             remedy: "Add machines with room, and the leader spreads the shards" + (other ?? "."))
     }
@@ -54,7 +57,7 @@ struct ProtectionAdvice {
             Advice.count(hidden.count, "encoded volume", "survives", "survive")
                 + " some losses for reads only",
             reasons: Advice.reasons(
-                hidden.prefix(Health.exampleLimit).map { ($0, "\($1.protection)") }),
+                hidden.prefix(Health.exampleLimit).map { ($0.id, "\($0.volume.protection)") }),
             remedy:
                 "Overwrites and deletes need two thin replicas, so they would wait for a repair. "
                 + "Thin replicas on three hosts, racks or data centers avoid that.")

@@ -31,6 +31,7 @@ struct RemedyText {
         case .encode(let ratio, let force, _):
             "volume encode\(ratio.map { " -shards=\($0)" } ?? "")\(force ? " -force" : "") \(id)"
         case .decode(let force): "volume decode\(force ? " -force" : "") \(id)"
+        case .tier: "volume tier \(id)"
         case .verifyShards: "volume verify \(id)"
         case .discardShards: "volume delete -yes -unlistedShards \(id)"
         case .create, .move, .changeDiskType, .join, .delete, .deleteInCollection, .vacuum, .audit:

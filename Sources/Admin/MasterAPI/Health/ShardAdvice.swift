@@ -48,7 +48,7 @@ struct ShardAdvice {
 
     var misplaced: HealthIssue? {
         issue(.shardsMisplaced, "too many shards in one server, rack or data center") { set in
-            set.shardSets.map { "\($0.encoding.ratio), with \(Self.holders($0.copies))" }.listed()
+            set.shardSets.map { "\($0.ratio), with \(Self.holders($0.copies))" }.listed()
         } remedy: {
             "They are moved automatically once enough servers have room."
                 + option(.shardsMisplaced, "To go on with the servers that are there")
@@ -209,7 +209,7 @@ struct ShardAdvice {
 
     private func shortage(_ set: ReplicaSet) -> String {
         set.shardSets.map { base in
-            let ratio = base.encoding.ratio
+            let ratio = base.ratio
             return "\(ratio.total - base.missing.count) of \(ratio.total) shards connected, "
                 + "\(ratio.data) needed"
         }.listed(separator: "; ")

@@ -30,8 +30,8 @@ struct EncodingReport: JSONFields {
 
     /// The numbers of the shards that should exist, and that no connected server has.
     var missing: [Int] {
-        guard state == .ready, let encoding else { return [] }
-        return Set(0..<encoding.ratio.total).subtracting(shards.map(\.status.id.number)).sorted()
+        guard state == .ready, let ratio = encoding?.ratio else { return [] }
+        return Set(0..<ratio.total).subtracting(shards.map(\.status.id.number)).sorted()
     }
 
     /// Returns the state of a shard; one with another checksum than its encoding's is damaged.

@@ -16,6 +16,7 @@ extension LeaderView {
         let limit = min(max(asked, 1), LeaderView.pageLimit)
         let (node, kinds) = (parameters["node"], try LeaderView.issues(parameters["issue"]))
         let isEncoded = try parameters.flag("encoded")
+        let showsObjects = try parameters.flag("objects")
         var (scanned, written, next) = (0, 0, VolumeID?.none)
         stream.json.begin(.object)
         stream.json.key("volumes")
@@ -35,7 +36,17 @@ extension LeaderView {
                 break
             }
             written += 1
-            stream.json.object(write)
+            stream.json.object { json in
+                write(&json)
+                guard showsObjects, let use = health(of: id).map({ ObjectUse($0, conditions) })
+                else { return }
+                json.array("usedEncodings") {
+                    for id in use.used { $0.value(Encoding.name(of: id)) }
+                }
+                json.array("retiredEncodings") {
+                    for id in use.retired { $0.value(Encoding.name(of: id)) }
+                }
+            }
             try await stream.sendIfFull()
         }
         stream.json.end(.array)
@@ -129,9 +140,10 @@ extension LeaderView {
             json.field("isFull", intake.isFull)
             json.field("isNearlyFull", intake.isNearlyFull)
         }
-        if let base = volume.set.base {
+        if volume.set.isTiered { json.field("isTiered", true) }
+        if let base = volume.set.base?.shards {
             json.field("failureDomain", volume.set.row.encodings.domain.description)
-            json.field("ratio", base.encoding.ratio.description)
+            json.field("ratio", base.ratio.description)
         }
         if let plain = volume.set.row.encodings.plainReplication {
             json.field("decodedReplication", plain.description)

@@ -131,10 +131,15 @@ package struct MasterMetrics: Sendable {
     private static func write(_ leader: ClusterView.LeaderHealth, to text: inout MetricsText) {
         let (health, now) = (leader.health, leader.view.conditions.now)
         let lacking: [VolumeIssue.Kind] = [
-            .lost, .onlyStale, .underReplicated, .shardsLost, .shardsMissing,
+            .lost, .onlyStale, .underReplicated, .shardsLost, .shardsMissing, .objectsLost,
         ]
+        let bases = leader.view.topology.baseTotals
+        text.gauge("weed_volumes_tiered", "Number of volumes in the object store.") {
+            $0.add(bases.tiered)
+        }
+        text.gauge("weed_tiered_bytes", "Bytes of their objects.") { $0.add(bases.tieredBytes) }
         text.gauge("weed_volumes_encoded", "Number of erasure-coded volumes, by shard format.") {
-            $0.add(["format": "weed"], leader.view.topology.encodedVolumes.count)
+            $0.add(["format": "weed"], bases.encoded)
             $0.add(["format": "seaweedfs"], leader.unconvertedVolumes.count)
         }
         text.gauge(

@@ -44,7 +44,9 @@ enum FilePage {
             ? ("The volume of this file was deleted", false)
             : verdict(members, wanted: volume.set.wanted)
         // The members of an encoded volume read the same shards, and so are no separate copies.
-        if isGood, volume.set.isEncoded { headline = "This erasure-coded file is intact" }
+        if isGood, let base = volume.set.base {
+            headline = "This \(base.encoding.adjective) file is intact"
+        }
         var page = StatusPage.frame(core, about: CookieMask.text("File \(id)"), verdict: headline)
         // A refresh would make every replica read the file again.
         (page.isFailure, page.refreshes) = (!isGood, false)

@@ -74,7 +74,12 @@ enum VolumePage {
                 id: "jobs", title: "Jobs", body: Table<Job>.jobs(address).html(jobs, of: jobs.count)
             ),
         ]
-        if let base = set.base { page.facts.append(("Erasure coding", "\(base.encoding.ratio)")) }
+        if let base = set.base?.encoding {
+            page.facts.append(
+                base.ratio.map { ("Erasure coding", "\($0)") } ?? (
+                    "Objects", ObjectFolder(volume: id, encoding: base.id).prefix
+                ))
+        }
         if case let rows = ShardRow.all(of: set), !rows.isEmpty {
             let body = Table<ShardRow>.shards(address).html(rows, of: rows.count)
             page.sections.insert(Page.Section(id: "shards", title: "Shards", body: body), at: 1)
@@ -90,7 +95,10 @@ enum VolumePage {
         }
         if volume.has(.expired) { return "has expired" }
         guard isHealthy else { return "needs attention" }
-        if let base = volume.set.base { return "is healthy, with \(base.encoding.ratio) shards" }
+        if let base = volume.set.base {
+            return base.shards.map { "is healthy, with \($0.ratio) shards" }
+                ?? "is healthy, and tiered"
+        }
         let copies = volume.set.members.count
         return "is healthy, with \(copies == 1 ? "one copy" : "\(copies) copies")"
     }

@@ -35,7 +35,9 @@ struct RuleRoutes {
             var rules = view.topology.catalog.rules
             let (old, new) = try edit(rules, parameters)
             if !isForced { try requireServers(for: new, changing: old, view.topology) }
-            if old != new { try requireFormat(view.topology) }
+            if old != new {
+                try requireFormat(CatalogChange.replaceRule(old, with: new).format, view.topology)
+            }
             let lost = rules.fieldsLost(toNew: new)
             guard rules.replace(old, with: new) == .applied else {
                 throw Refusal(406, "\(RuleTable.limits): remove one first", cause: .refused)
@@ -98,6 +100,14 @@ struct RuleRoutes {
                 406, "\(field.rawValue)=\(value): \(reason); add servers, or use force",
                 cause: .refused)
         }
+        if old.tierAfterSeconds == nil, rule.tierAfterSeconds != nil,
+            !topology.connectedServers.contains(where: \.hasObjectStore)
+        {
+            throw Refusal(
+                406,
+                "tierAfter: no volume server has [tier] in its security.toml; add that, or use force",
+                cause: .refused)
+        }
         let usual = rule.diskType ?? topology.usualDiskType
         if rule.diskType != nil || rule.replication != nil { try require(usual, for: .disk) }
         if rule.replication != nil { try require(usual, for: .replication) }
@@ -105,8 +115,8 @@ struct RuleRoutes {
     }
 
     /// Throws unless every master can read a rule; a dry run has to notice that too.
-    private func requireFormat(_ topology: Topology) throws(Refusal) {
-        if let blocker = core.raftStatus.formatBlockers[.rules] {
+    private func requireFormat(_ format: StateFormat, _ topology: Topology) throws(Refusal) {
+        if let blocker = core.raftStatus.formatBlockers[format] {
             throw Refusal(406, blocker, cause: .refused)
         }
         // Without the catalog, the rule would exist only in this leader's memory.

@@ -41,7 +41,10 @@ struct RuleSurvey {
         guard let rule = state.rule, rule.hasLifeCycle else { return report }
         let topology = view.topology
         let plain = (layouts[ExactName(name)] ?? []).flatMap { topology.layouts[$0].volumes }
-            .filter { topology.encodedVolumes[$0] == nil }
+            .filter {
+                topology.encodedVolumes[$0].map { $0.ratio != nil && rule.tierAfterSeconds != nil }
+                    ?? true
+            }
         report.addDueWork(
             of: plain.sorted(), under: rule, topology, view.scheduler, view.conditions)
         return report

@@ -25,6 +25,7 @@ package struct VolumeMetrics {
         }
         let shards = ShardSummary(service)
         shards.write(to: &text)
+        TierSummary(service: service).write(to: &text)
         writeVolumes(to: &text, shards)
         writeDirectories(to: &text)
         writeQueues(to: &text)

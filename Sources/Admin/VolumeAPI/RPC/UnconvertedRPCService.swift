@@ -46,7 +46,7 @@ struct UnconvertedRPCService: Sendable {
         refuse(UnconvertedRPCService.refusedMethods, UnconvertedRPCService.refusal)
         refuse(
             ["VolumeTierMoveDatToRemote", "VolumeTierMoveDatFromRemote", "FetchAndWriteNeedle"],
-            "weed has no remote storage: `weed volume encode` saves space, and `weed volume mark "
+            "weed has a tier of its own: use `weed volume tier`, and `weed volume mark "
                 + "-writable` undoes the shell's read-only mark")
     }
 

@@ -67,7 +67,7 @@ extension VolumeRPCService {
             var pacer = Pacer(start == 0 ? service.store.maintenance : nil)
             try await response.write(head)
             let range = start..<max(start, min(request.stopOffset, data.length))
-            try await send(data, range, of: volume) { bytes in
+            try await send(data.readingAhead(to: range.upperBound), range, of: volume) { bytes in
                 try await response.write(
                     .with {
                         $0.fileContent = bytes

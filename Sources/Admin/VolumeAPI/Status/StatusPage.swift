@@ -19,7 +19,8 @@ enum StatusPage {
         var page = Page(
             "weed volume server \(service.url)",
             healthIssues: HealthIssues(service: service).all(directories, volumes)
-                + shards.issues + [scrub.issue].compactMap(\.self),
+                + shards.issues
+                + [TierSummary(service: service).issue, scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty && shards.isEmpty
                 ? (shards.unconvertedCount > 0
                     ? "This server has only SeaweedFS's shards" : "No volumes yet")

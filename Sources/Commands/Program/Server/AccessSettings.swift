@@ -111,7 +111,9 @@ final class AccessSettings: Sendable {
         }
 
     /// Whether the value of a setting must never be shown.
-    static func isSecret(_ name: String) -> Bool { name.hasSuffix("key") || name.hasSuffix("keys") }
+    static func isSecret(_ name: String) -> Bool {
+        ["key", "keys", "token"].contains(where: name.hasSuffix)
+    }
 
     /// Returns warnings about settings that protect the server less than they appear to.
     func warnings(_ security: SecuritySettings) -> [String] {

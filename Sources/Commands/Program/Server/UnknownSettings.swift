@@ -11,7 +11,7 @@ struct UnknownSettings {
     private(set) var warnings: [String] = []
     private let settings: SecuritySettings
 
-    private static let known = AccessSettings.names + TLSConfiguration.names
+    private static let known = AccessSettings.names + TLSConfiguration.names + TierSettings.names
     /// The prefixes of settings that only SeaweedFS reads, split by ``words(of:)``.
     private static let foreign =
         (["cors", "filer", "admin", "s3", "jwt.filer_signing", "tls.cert_refresh_interval"]

@@ -9,6 +9,7 @@ internal import Needles
 internal import MasterClient
 internal import PeerCalls
 internal import RPC
+internal import S3
 internal import Volume
 internal import VolumeAPI
 
@@ -43,12 +44,13 @@ struct VolumePart: Sendable {
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         prefix: String, volumeSizeLimit: UInt64? = nil
     ) async throws(CommandFailure) -> VolumePart {
-        let began = ContinuousClock.now
+        let (began, bucket) = (ContinuousClock.now, try TierSettings.reloadingClient())
         let channels = PeerChannels(loops: context.loops)
         let (link, writer) = try makeLink(settings, channels, context)
         do {
             var configuration = VolumeConfiguration(settings, process)
             configuration.accessLog = context.accessLog
+            configuration.objectStore = bucket
             configuration.site = writer.site
             configuration.saveSite = { writer.save($0) }
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }

@@ -101,6 +101,7 @@ private struct ShownSettings: Runnable {
             ServiceUser()?.warnings(about: [security.path].compactMap(\.self) + tls.files) ?? []
         do {
             warnings += try TLSSetup.check(tls)
+            _ = try TierSettings.read(security)
         } catch {
             throw CommandFailure.state(error.description)
         }
@@ -115,7 +116,7 @@ private struct ShownSettings: Runnable {
         for line in warnings { Terminal.error("weed: warning: \(line)") }
         // A flag that is also a security setting is shown once, with its effective value.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))
-        let names = (AccessSettings.names + TLSConfiguration.names).filter {
+        let names = (AccessSettings.names + TLSConfiguration.names + TierSettings.names).filter {
             security[$0] != nil && !given.contains($0)
         }
         let settings = self.settings.filter { !names.contains($0.name) }

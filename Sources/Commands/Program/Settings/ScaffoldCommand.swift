@@ -115,6 +115,16 @@ struct ScaffoldCommand: Previewable {
         # Like -guard.enforce, which takes precedence.
         #enforce = true
 
+        # The bucket for cold volumes. Only volume servers and `weed tier` need it.
+        [tier]
+        #url = "https://my-bucket.s3.eu-central-1.amazonaws.com"
+        #region = "eu-central-1"
+        #access_key = ""
+        #secret_key = ""
+        #session_token = ""
+        #storage_class = "STANDARD_IA"
+        #ca = "/etc/weed/store-ca.crt"
+
         # Tokens for uploads and deletes. Use the same values on every server.
         [jwt.signing]
         # Signs tokens; empty turns them off. To make one: openssl rand -hex 32

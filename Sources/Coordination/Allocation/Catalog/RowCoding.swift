@@ -90,10 +90,10 @@ struct RowWriter {
     /// Appends the name, a bit for each field that is set, and those fields.
     mutating func put(_ rule: CollectionRule) {
         put(rule.name.text)
-        put(
-            byte: CollectionRule.Field.allCases.reversed().reduce(0) {
-                $0 << 1 | (rule[$1] == nil ? 0 : 1)
-            })
+        let bits = CollectionRule.Field.allCases.prefix(8).reversed().reduce(UInt8(0)) {
+            $0 << 1 | (rule[$1] == nil ? 0 : 1)
+        }
+        put(byte: bits | (rule.tierAfterSeconds == nil ? 0 : 128))
         if let replication = rule.replication { put(byte: replication.stored) }
         if let ttl = rule.ttl { bytes += [ttl.count, ttl.unit.rawValue] }
         if let type = rule.diskType { put(type) }
@@ -101,6 +101,11 @@ struct RowWriter {
         if let seconds = rule.moveAfterSeconds { put(seconds) }
         if let type = rule.moveTo { put(type) }
         if rule.encodeAfter != nil { put(rule.encodeAfterSeconds ?? 0) }
+        if let seconds = rule.tierAfterSeconds {
+            // All bits are taken, so a zero in the place of the ratio announces a second byte of them.
+            bytes += [0, rule.shards == nil ? 1 : 129]
+            put(seconds)
+        }
         if let ratio = rule.shards { bytes += [UInt8(ratio.data), UInt8(ratio.parity)] }
     }
 
@@ -273,7 +278,14 @@ struct RowReader {
             let seconds = try number()
             rule.encodeAfter = seconds == 0 ? .never : .seconds(seconds)
         }
-        if fields & 128 != 0 {
+        var hasRatio = fields & 128 != 0
+        if hasRatio, bytes[position...].first == 0 {
+            position += 1
+            let more = try byte()
+            guard more & 127 == 1 else { throw .invalidRow(at: position) }
+            (rule.tierAfterSeconds, hasRatio) = (try number(), more & 128 != 0)
+        }
+        if hasRatio {
             let ratio = ShardRatio(data: Int(try byte()), parity: Int(try byte()))
             rule.shards = try checked(ratio)
         }
@@ -308,8 +320,11 @@ extension CatalogChange {
     /// The oldest format that can hold the change.
     package var format: StateFormat {
         switch self {
+        case .put(let row) where row.encodings.listed.contains { $0.encoding.kind == .objects }:
+            .tiers
         case .put(let row) where row.stage == .converting || !row.encodings.isEmpty: .erasureCoding
-        case .replaceRule: .rules
+        case .replaceRule(let old, let new):
+            (old.tierAfterSeconds ?? new.tierAfterSeconds) == nil ? .rules : .tiers
         case .replaceSite: .sites
         default: .catalog
         }

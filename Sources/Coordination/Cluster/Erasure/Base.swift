@@ -13,13 +13,35 @@ package struct Base: Sendable {
     /// Whether some files may be beyond repair.
     let isDoubtful: Bool
 
+    /// Why a replica cannot vouch for the objects, the gravest reason first.
+    let fault: (server: String, reason: ObjectFault)?
+
     init(_ encoding: Encoding, in set: ReplicaSet) {
-        let shards = ShardSet(encoding, among: set.shards)
-        (self.encoding, self.shards) = (encoding, shards)
+        self.encoding = encoding
+        guard encoding.kind == .objects else {
+            let shards = ShardSet(encoding, among: set.shards)
+            (self.shards, fault) = (shards, nil)
+            (isComplete, isReadable, isDoubtful) = (
+                shards.isComplete, shards.isReadable, shards.hasTooFewIntact
+            )
+            return
+        }
+        // The masters have no keys, so the word of the replicas takes the place of the shards' heartbeats.
+        var readers = set.members.filter { $0.base?.id == encoding.id }
+        if readers.isEmpty {
+            readers = set.replicas.compactMap(\.observed).filter { $0.base?.id == encoding.id }
+        }
+        let faults = readers.compactMap { reader in
+            reader.status?.objectFault.map { (reader.server.url, $0) }
+        }
+        (shards, fault) = (nil, faults.max { $0.1.code < $1.1.code })
         (isComplete, isReadable, isDoubtful) = (
-            shards.isComplete, shards.isReadable, shards.hasTooFewIntact
+            faults.isEmpty, faults.isEmpty && !readers.isEmpty, faults.contains(where: \.1.isLoss)
         )
     }
+
+    /// Whether members should rather use another base; an outage of the store is no reason for that.
+    var isLost: Bool { shards == nil ? isDoubtful : !isReadable }
 }
 
 extension Planner {
@@ -27,5 +49,9 @@ extension Planner {
         if let shards = base.shards {
             try ShardPlanner(planner: self, set: set).requireReadable(shards)
         }
+        guard let (server, reason) = base.fault else { return }
+        throw Obstacle(
+            reason == .unchecked ? .busy : .refused,
+            "\(server) cannot read all of volume \(set.id): \(reason); see weed status")
     }
 }

@@ -51,7 +51,8 @@ struct DecodingPlanner<Map: ClusterMap> {
         // checker completes the decode.
         let canComplete = (try? planner.requireRebasable(set)) != nil
         let rest = canComplete ? completion(keeping: choose(among: set.members)) : []
-        return job(rebasing: set.responsive, force: true, then: rest)
+        let readersFirst = set.responsive.sorted { !$0.failsToReadObjects && $1.failsToReadObjects }
+        return job(rebasing: readersFirst, force: true, then: rest)
     }
 
     private func areEnough(_ sites: [RewriteSite]) -> Bool {
@@ -111,6 +112,7 @@ struct DecodingPlanner<Map: ClusterMap> {
             RoomClaim($0.rewrittenSize, on: $0.server.key, in: $0.directory, for: set)
         }
         if !rest.isEmpty { job.replication = replication }
+        if set.isTiered { job.remark = ObjectFolder.pruneAdvice }
         if force { job.expectedShards = set.shardSets.flatMap(\.sources) }
         return job
     }

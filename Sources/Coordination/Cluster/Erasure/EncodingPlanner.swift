@@ -16,6 +16,9 @@ struct EncodingPlanner<Map: ClusterMap> {
     // MARK: Encoding
 
     func encode(_ wanted: ShardRatio?, domain: FailureDomain?) throws(Obstacle) -> Job {
+        guard !set.isTiered else {
+            throw Obstacle(.refused, "it is tiered: decode it first (weed volume decode \(set.id))")
+        }
         let plain = row.encodings.plainReplication ?? row.replication
         if let domain, domain < FailureDomain(plain) {
             throw Obstacle(
@@ -28,7 +31,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard let base = set.base?.shards, wanted == nil || wanted == base.encoding.ratio else {
             return try encodeAnew(wanted ?? planner.usualRatio(of: set), domain)
         }
-        let present = base.encoding.ratio
+        let present = base.ratio
         var steps: [Step] = []
         var warning: String?
         if let domain, domain != row.encodings.domain || !set.protection.survivesLoss(of: domain) {
@@ -51,8 +54,8 @@ struct EncodingPlanner<Map: ClusterMap> {
         return job
     }
 
-    private func encodeAnew(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle) -> Job {
-        try planner.requireErasureCoding()
+    /// Returns the members, the best source for a new base first; throws unless one can be written.
+    func sources() throws(Obstacle) -> [ObservedReplica] {
         try planner.requireWhole(set)
         for member in set.members { try requireEncodable(member) }
         try planner.requireRebasable(set)
@@ -67,7 +70,12 @@ struct EncodingPlanner<Map: ClusterMap> {
                 planner.targets.fill(member.server.key, row.diskType)
             )
         }
-        let members = set.members.sorted { rank($0) < rank($1) }
+        return set.members.sorted { rank($0) < rank($1) }
+    }
+
+    private func encodeAnew(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle) -> Job {
+        try planner.requireErasureCoding()
+        let members = try sources()
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         let (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
         let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: layout.placement)
@@ -141,11 +149,12 @@ struct EncodingPlanner<Map: ClusterMap> {
     }
 
     /// Plans to return the space of deleted files: by a new encoding, or a decode if none is left.
-    private func rewrite() throws(Obstacle) -> Job {
+    private func rewrite() throws(Obstacle) -> Job? {
         guard let base = set.base, set.hasFiles else {
             return try DecodingPlanner(planner: planner, set: set).decode(force: false)
         }
-        return try encodeAnew(base.encoding.ratio, nil)
+        guard let ratio = base.encoding.ratio, !set.isTiered else { return nil }
+        return try encodeAnew(ratio, nil)
     }
 
     // MARK: Repairing
@@ -248,9 +257,13 @@ extension Planner {
 
     /// Throws unless the masters can record encodings.
     func requireErasureCoding() throws(Obstacle) {
-        if let blocker = map.erasureBlocker { throw Obstacle(.refused, blocker) }
+        try require(.erasureCoding, for: "erasure coding")
+    }
+
+    func require(_ format: StateFormat, for feature: String) throws(Obstacle) {
+        if let blocker = map.formatBlockers[format] { throw Obstacle(.refused, blocker) }
         guard !map.catalog.isEnabled else { return }
         throw Obstacle(
-            .refused, "erasure coding needs every master to run this release without -holdUpgrade")
+            .refused, "\(feature) needs every master to run this release without -holdUpgrade")
     }
 }

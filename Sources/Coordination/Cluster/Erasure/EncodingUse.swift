@@ -9,6 +9,8 @@ extension ObservedReplica {
     /// The bytes that the replica takes on its own disk.
     package var localSize: UInt64 { base == nil ? info.size : status?.localSize ?? 0 }
 
+    var failsToReadObjects: Bool { (status?.objectFault ?? .unchecked) != .unchecked }
+
     /// The share of the volume that a vacuum would drop, or move from the appendix into shards.
     var reclaimableShare: Double {
         info.reclaimableShare(on: base, hasDamage: status?.damagedFiles != 0)
@@ -48,7 +50,14 @@ extension VolumeRow {
 
 /// Which of a volume's encodings are in use.
 extension ReplicaSet {
-    /// Whether the volume depends on shards.
+    /// Whether the volume depends on the object store.
+    package var isTiered: Bool {
+        members.isEmpty
+            ? row.encodings.listed.contains { $0.isReady && $0.encoding.kind == .objects }
+            : members.contains { $0.status?.base?.kind == .objects }
+    }
+
+    /// Whether the volume depends on a base, in shards or in the object store.
     package var isEncoded: Bool {
         members.isEmpty
             ? row.encodings.listed.contains(where: \.isReady)
@@ -71,7 +80,7 @@ extension ReplicaSet {
 
     /// Whether the volume is encoded, and its setting was never raised or asks for one member.
     var needsRaisedReplication: Bool {
-        isEncoded && (row.encodings.plainReplication == nil || wanted == 1)
+        isEncoded && !isTiered && (row.encodings.plainReplication == nil || wanted == 1)
     }
 
     /// The ready encodings that members use, oldest first; all if no member is connected.
@@ -85,7 +94,7 @@ extension ReplicaSet {
     /// The encoding that all members should use: the newest of ``bases``, if possible a readable one.
     package var base: Base? {
         let bases = bases
-        return bases.last(where: \.isReadable) ?? bases.last
+        return bases.last { !$0.isLost } ?? bases.last
     }
 
     /// The shards of those ``bases`` that have some.
@@ -101,18 +110,24 @@ extension ReplicaSet {
         }
     }
 
-    /// Returns the shards of retired encodings that can be deleted now.
-    ///
-    /// After servers were restored from snapshots, retired shards may be all that is left. They are
-    /// therefore kept until the members show that the volume can be read without them.
     func obsoleteShards(_ note: VolumeSchedulingState?) -> [ObservedShard] {
         let retired = shards.filter {
             row.encodings.retired.contains($0.encoding) && !$0.server.isSilent
         }
+        let obsolete = retired.isEmpty ? [] : obsoleteEncodings(note)
+        return retired.filter { obsolete.contains($0.encoding) }
+    }
+
+    /// Returns the retired encodings whose shards or objects can be deleted now.
+    ///
+    /// After servers were restored from snapshots, retired shards may be all that is left. They are
+    /// therefore kept until the members show that the volume can be read without them.
+    func obsoleteEncodings(_ note: VolumeSchedulingState?) -> [EncodingID] {
+        let retired = row.encodings.retired
         guard isLive, !retired.isEmpty else { return retired }
         guard hasSource, !members.contains(where: row.isStranded), bases.allSatisfy(\.isReadable)
         else { return [] }
-        return retired.filter { !isUsedByOutsider($0.encoding, note) }
+        return retired.filter { !isUsedByOutsider($0, note) }
     }
 
     /// Returns whether a non-member that may have changes of its own reads from an encoding.
@@ -135,7 +150,7 @@ extension ReplicaSet {
         guard let base = replica.base, !members.contains(where: { $0.base?.id == base.id }) else {
             return false
         }
-        return row.encodings.retired.contains(base.id) || !Base(base, in: self).isReadable
+        return row.encodings.retired.contains(base.id) || Base(base, in: self).isLost
     }
 }
 
@@ -156,7 +171,9 @@ struct EncodingBookkeeping {
         // No replica was told to use a pending encoding, so it needs no fence. The members must
         // confirm that, because the row may come from a backup.
         guard isIdle, set.missing.isEmpty, set.supports(.directives) else { return }
-        let unfinished = row.encodings.listed.filter { !$0.isReady && $0.encoding.kind == .shards }
+        let unfinished = row.encodings.listed.filter {
+            !$0.isReady && $0.encoding.kind != .seaweedFS
+        }
         row.encodings.retire(unfinished.map(\.encoding.id))
     }
 

@@ -26,12 +26,16 @@ package enum ErasureStep: Sendable, Hashable {
 
     /// Lists a new encoding as pending, and has a full member write its shards.
     case write(from: DirectoryID, ShardRatio, FailureDomain, [ShardTarget])
-    /// Verifies the shards that this job has written, and lists their encoding as ready.
+    /// Lists a new encoding as pending, and has a member upload its data file.
+    case upload(from: DirectoryID)
+    /// Verifies the shards or objects that this job has written, and lists their encoding as ready.
     case confirm
     /// Has the holders read their shards, and fails unless the encoding is complete.
     case verify(EncodingID)
     /// Has the holders read all shards in use, and records the damaged ones in the job.
     case scrub
+    /// Fails unless the replica on a server finds its objects, because that server may have a wrong key or bucket.
+    case findObjects(ServerKey)
     case rebase(DirectoryID, Target)
     /// Writes shards from the existing ones.
     case rebuild(EncodingID, [ShardTarget])
@@ -47,7 +51,8 @@ package enum ErasureStep: Sendable, Hashable {
     var name: String {
         switch self {
         case .write: "writeShards"
-        case .confirm, .verify, .scrub: "verifyShards"
+        case .upload: "upload"
+        case .confirm, .verify, .scrub, .findObjects: "verifyShards"
         case .rebase: "rebase"
         case .rebuild: "rebuildShards"
         case .removeCopy, .removeRetired, .removeUnlisted: "removeShards"

@@ -54,10 +54,11 @@ struct Extraction {
         let (set, target) = (try job.currentShards(), try job.server(key))
         guard set.members.isEmpty else { throw changed }
         guard var encoding = set.frozenEncoding else { return try await salvage(set, on: target) }
-        encoding.ratio = try job.environment.withState { _, map, _ in
+        let ratio = try job.environment.withState { _, map, _ in
             map.unconvertedHolders(of: id).ratio
         }
-        guard acceptsLoss || Set(job.frozen.map(\.number)).count >= encoding.ratio.total else {
+        encoding.ratio = ratio
+        guard acceptsLoss || Set(job.frozen.map(\.number)).count >= ratio.total else {
             throw StepError(.failed, "not all shards of volume \(id) could be frozen")
         }
         if set.replica(on: key).flatMap({ set.row[$0.directory] }) == nil {
@@ -158,7 +159,7 @@ struct Extraction {
                 )
                 .encoding
             }
-            if let encoding, encoding.isComplete {
+            if let encoding, encoding.isComplete, encoding.kind == .shards {
                 found.append(ShardSet(encoding, among: set.shards))
             }
         }

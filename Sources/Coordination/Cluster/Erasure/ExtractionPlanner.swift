@@ -155,6 +155,12 @@ struct ExtractionPlanner<Map: ClusterMap> {
                 "volume \(set.id) has only a stale replica: go on with it first (weed volume accept "
                     + "-node=\(url.shellWord) \(set.id))")
         }
+        if set.salvageableShards.isEmpty, set.isTiered {
+            throw Obstacle(
+                .refused,
+                "no replica of volume \(set.id) is connected: start its servers, or else \(set.rescueFromObjects)"
+            )
+        }
         guard let shard = set.salvageableShards.first else {
             throw Obstacle(.refused, "no replica or shard of volume \(set.id) is connected")
         }

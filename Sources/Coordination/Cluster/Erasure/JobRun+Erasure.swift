@@ -9,15 +9,21 @@ extension JobRun {
         if case .rebase(_, let base) = step, base != .full(acceptsLoss: true) {
             try await renewEpochBeforeCompaction()
         }
-        let shards = ShardRun(self)
+        let (base, shards) = (BaseRun(self), ShardRun(self))
         switch step {
         case .write(let source, let ratio, let domain, let targets):
-            written = try await shards.write(from: source, ratio, domain, to: targets)
-        case .confirm: try await shards.confirm(writtenEncoding)
+            written = try await base.write(from: source, ratio, domain, to: targets)
+        case .upload(let source): written = try await base.write(from: source)
+        case .confirm: try await base.confirm(writtenEncoding)
         case .verify(let id):
-            try await shards.requireIntact(shards.readyShards(id, in: currentReplicas()).encoding)
+            try await base.requireIntact(base.ready(id, in: currentReplicas()).encoding)
             verifiedEncodings.append(id)
-        case .scrub: try await shards.scrub()
+        case .findObjects(let server):
+            let replica = try currentReplicas().require(on: server)
+            if let objects = replica.base, objects.kind == .objects {
+                try await base.find(objects, on: [replica])
+            }
+        case .scrub: try await base.scrub()
         case .rebase(let member, .full(let acceptsLoss)):
             try await Rebasing(job: self, directory: member, target: nil, acceptsLoss: acceptsLoss)
                 .run()
@@ -107,7 +113,7 @@ extension JobRun {
         updateJob { $0.lostFiles = max($0.lostFiles, files) }
         environment.log(
             .error,
-            "volume \(id): \(server.url) could not restore \(Quantity.count(files, "file")) from shards"
+            "volume \(id): \(server.url) could not restore \(Quantity.count(files, "file")) from its base"
         )
     }
 }

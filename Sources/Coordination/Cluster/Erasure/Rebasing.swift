@@ -33,11 +33,14 @@ struct Rebasing {
         var rebase = Rebase(to: nil, acceptsLoss: acceptsLoss)
         if let target {
             guard member.base?.id != target else { return }
-            let shards = try ShardRun(job).readyShards(target, in: set)
-            guard shards.isComplete else {
-                throw StepError(.failed, "volume \(set.id) lost a shard after it was verified")
+            let base = try BaseRun(job).ready(target, in: set)
+            guard base.isComplete else {
+                throw StepError(
+                    .failed,
+                    base.fault?.reason.description
+                        ?? "volume \(set.id) lost a shard after it was verified")
             }
-            rebase.target = shards.encoding
+            rebase.target = base.encoding
             rebase.tableSources = set.members.filter { $0.base?.id == target }.compactMap {
                 $0.peer()
             }

@@ -38,7 +38,7 @@ struct ShardPlacement {
         _ shards: ShardSet, _ domain: FailureDomain,
         isLeaving: (ObservedShard) -> Bool = { _ in false }
     ) {
-        self.init(shards.encoding.ratio, domain)
+        self.init(shards.ratio, domain)
         var groups = [[ObservedShard]](repeating: [], count: ratio.total)
         for copy in shards.intact { groups[copy.number].append(copy) }
         for copies in groups.sorted(by: { $0.count < $1.count }) {

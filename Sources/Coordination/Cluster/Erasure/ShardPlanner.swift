@@ -53,7 +53,7 @@ struct ShardPlanner<Map: ClusterMap> {
         let size = fileSize(ratio, bytes: bytes)
         let old = isNew ? set.base?.shards?.copies.filter { $0.server.key == server.key } ?? [] : []
         let replacing = room.shardCount(
-            ofSize: size, replacing: old, isSameRatio: set.base?.shards?.encoding.ratio == ratio)
+            ofSize: size, replacing: old, isSameRatio: set.base?.shards?.ratio == ratio)
         // Only a rebuild may take what a vacuum would need.
         let adding = room.shardCount(
             ofSize: size, keepsReserve: set.shardSets.allSatisfy(\.isComplete))
@@ -164,7 +164,7 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Plans to write the given shards again, even where they break the placement rule.
     func rebuild(_ numbers: [Int], of shards: ShardSet) throws(Obstacle) -> Job {
-        let (ratio, bytes) = (shards.encoding.ratio, shards.encoding.baseSize)
+        let (ratio, bytes) = (shards.ratio, shards.encoding.baseSize)
         try requireReadable(shards)
         var placement = placement(of: shards)
         var targets: [ShardTarget] = []
@@ -197,16 +197,16 @@ struct ShardPlanner<Map: ClusterMap> {
         throw Obstacle(
             planner.conditions.isWarmingUp ? .busy : .refused,
             "only \(shards.readableCount) shards of volume \(set.id) are connected, and it needs "
-                + "\(shards.encoding.ratio.data): start the other servers, or give up the files "
+                + "\(shards.ratio.data): start the other servers, or give up the files "
                 + "that cannot be read (weed volume decode -force \(set.id))")
     }
 
     private func job(_ kind: Job.Kind, _ shards: ShardSet, writing targets: [ShardTarget]) -> Job {
         let encoding = shards.encoding
         var job = Job(kind, set, [.erasure(.rebuild(encoding.id, targets))], load: .transfer)
-        (job.ratio, job.shards) = (encoding.ratio, targets.map(\.location))
+        (job.ratio, job.shards) = (shards.ratio, targets.map(\.location))
         (job.bytes, job.servers) = (encoding.baseSize, Set(targets.map(\.server)).sorted())
-        job.claims = claims(targets, encoding.ratio, bytes: encoding.baseSize)
+        job.claims = claims(targets, shards.ratio, bytes: encoding.baseSize)
         return job
     }
 
@@ -214,7 +214,7 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Plans to delete the further copies of shards that have an intact one.
     func removalOfSurplus(_ shards: ShardSet) -> Job? {
-        guard shards.copies.count > shards.encoding.ratio.total - shards.missing.count else {
+        guard shards.copies.count > shards.ratio.total - shards.missing.count else {
             return nil
         }
         let steps = placement(of: shards).kept.flatMap { kept in
@@ -248,7 +248,7 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     private func crowding(of shards: ShardSet) -> Obstacle {
-        let (ratio, noun) = (shards.encoding.ratio, set.row.encodings.domain.noun)
+        let (ratio, noun) = (shards.ratio, set.row.encodings.domain.noun)
         return obstacle(
             "no \(noun) may have more than \(ratio.parity) of its \(ratio) shards, and no other "
                 + "\(noun) can take one: add one", ratio, bytes: shards.encoding.baseSize)
@@ -260,7 +260,7 @@ struct ShardPlanner<Map: ClusterMap> {
         let before = placement(of: shards)
         let leaving = before.kept.filter(map.isDrained)
         guard !leaving.isEmpty else { return nil }
-        let all = candidates(shards.encoding.ratio, bytes: shards.encoding.baseSize)
+        let all = candidates(shards.ratio, bytes: shards.encoding.baseSize)
         for pool in [trusted(all), all] {
             for moved in [leaving] + leaving.map({ [$0] }) {
                 var after = moved.reduce(before) { $0.removing(from: $1.server) }
@@ -276,11 +276,11 @@ struct ShardPlanner<Map: ClusterMap> {
     func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
         let (present, encoding) = (placement(of: shards), shards.encoding)
         func place(on pool: [ShardPlacement.Candidate]) -> ShardPlacement {
-            var ideal = ShardPlacement(encoding.ratio, domain)
+            var ideal = ShardPlacement(shards.ratio, domain)
             _ = ideal.place(present.kept.map(\.number), on: pool)
             return ideal
         }
-        let all = candidates(encoding.ratio, bytes: encoding.baseSize, holders: present.holders)
+        let all = candidates(shards.ratio, bytes: encoding.baseSize, holders: present.holders)
         let best = place(on: all)
         guard let failed = all.firstIndex(where: { $0.server.key == note?.failedTargets.last })
         else { return best }
@@ -298,7 +298,7 @@ struct ShardPlanner<Map: ClusterMap> {
                 .refused, "it lacks shards: repair it first (weed volume repair \(set.id))")
         }
         guard !ideal(for: shards, domain).keepsRule else { return }
-        throw tooFewPlaces(for: shards.encoding.ratio, domain, bytes: shards.encoding.baseSize)
+        throw tooFewPlaces(for: shards.ratio, domain, bytes: shards.encoding.baseSize)
     }
 
     /// Returns the wider failure domain that an operator's replication setting asks of the shards.
@@ -348,7 +348,7 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Returns whether each shard has one copy, and the failure domain to be kept is known.
     private func isSettled(_ shards: ShardSet) -> Bool {
-        shards.isComplete && shards.copies.count == shards.encoding.ratio.total
+        shards.isComplete && shards.copies.count == shards.ratio.total
             && set.row.encodings.goal != nil && !planner.conditions.isWarmingUp
     }
 
@@ -372,7 +372,7 @@ struct ShardPlanner<Map: ClusterMap> {
                 planner.scheduler.running[set.id] == nil ? .refused : .busy,
                 "its shards are not settled")
         }
-        _ = try room(on: target, shards.encoding.ratio, bytes: shards.encoding.baseSize)
+        _ = try room(on: target, shards.ratio, bytes: shards.encoding.baseSize)
         let before = placement(of: shards)
         var after = before.removing(from: source)
         after.add(target)

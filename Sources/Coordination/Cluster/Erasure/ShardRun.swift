@@ -2,7 +2,7 @@ internal import Allocation
 internal import Model
 internal import ReplicaControl
 
-/// Executes the steps that write, verify and delete shards.
+/// Executes the steps that rebuild, verify and delete shards.
 struct ShardRun: Sendable {
     let job: JobRun
 
@@ -28,49 +28,10 @@ struct ShardRun: Sendable {
     }
 
     func readyShards(_ encoding: EncodingID, in set: ReplicaSet) throws(StepError) -> ShardSet {
-        guard let entry = set.row.encodings[encoding], entry.isReady else {
-            throw StepError(.stale, "the encodings of volume \(id) have changed")
-        }
-        return ShardSet(entry.encoding, among: set.shards)
+        ShardSet(try BaseRun(job).ready(encoding, in: set).encoding, among: set.shards)
     }
 
     // MARK: Writing
-
-    func write(
-        from directory: DirectoryID, _ ratio: ShardRatio, _ domain: FailureDomain,
-        to targets: [ShardTarget]
-    ) async throws(StepError) -> Encoding {
-        let set = try await job.awaitActiveMembers()
-        guard let source = set.members.first(where: { $0.directory == directory }),
-            let openID = source.status?.openID
-        else { throw StepError(.stale, "the members of volume \(id) have changed") }
-        let pending = job.environment.newEncoding(ratio)
-        try await job.update { row throws(StepError) in
-            row.encodings.list(pending, isReady: false)
-            row.encodings.domain = domain
-            guard row.stage == .established, row.encodings[pending.id] != nil else {
-                throw StepError(.stale, "volume \(id) has changed")
-            }
-        }
-        let write = ShardWrite(
-            volume: set.name, diskType: set.row.diskType, encoding: pending,
-            source: .replica(openID), targets: targets.map(\.location))
-        guard let encoding = try await perform(.write(write), on: source.server).encoding,
-            encoding.id == pending.id, encoding.ratio == ratio, encoding.isComplete
-        else { throw StepError(.failed, "\(source.server.url) did not describe the new shards") }
-        try await job.awaitReport { ShardSet(encoding, among: $0.shards).missing.isEmpty }
-        return encoding
-    }
-
-    func confirm(_ encoding: Encoding) async throws(StepError) {
-        try await requireIntact(encoding)
-        try await job.update { row throws(StepError) in
-            guard row.encodings[encoding.id] != nil else {
-                throw StepError(.stale, "the encodings of volume \(id) have changed")
-            }
-            row.encodings.list(encoding, isReady: true)
-        }
-    }
 
     func rebuild(_ encoding: EncodingID, on targets: [ShardTarget]) async throws(StepError) {
         let set = try job.currentReplicas()

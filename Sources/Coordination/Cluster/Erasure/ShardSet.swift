@@ -26,6 +26,7 @@ package struct ObservedShard: Sendable {
 /// The shards of one encoding: its description joined with the servers' heartbeats.
 package struct ShardSet: Sendable {
     package let encoding: Encoding
+    package let ratio: ShardRatio
     /// The copies on servers that send heartbeats.
     ///
     /// A shard has several during a move.
@@ -34,7 +35,8 @@ package struct ShardSet: Sendable {
     package let intact: [ObservedShard]
 
     package init(_ encoding: Encoding, among shards: [ObservedShard]) {
-        self.encoding = encoding
+        guard let ratio = encoding.ratio else { preconditionFailure("objects have no shards") }
+        (self.encoding, self.ratio) = (encoding, ratio)
         copies = shards.filter { $0.encoding == encoding.id && !$0.server.isSilent }
         intact = copies.filter { $0.status.isIntact(in: encoding) }
     }
@@ -53,18 +55,18 @@ package struct ShardSet: Sendable {
         intact + damaged.filter { $0.status.ratio == nil || $0.status.belongs(to: encoding) }
     }
     /// The number of different shards among ``sources``.
-    var readableCount: Int { encoding.ratio.total - numbers(without: sources).count }
+    var readableCount: Int { ratio.total - numbers(without: sources).count }
     /// Whether more shards are missing or damaged than the parity replaces.
-    var hasTooFewIntact: Bool { lacking.count > encoding.ratio.parity }
+    var hasTooFewIntact: Bool { lacking.count > ratio.parity }
     /// Whether the base can be read, unless too many shards are damaged at the same place.
-    package var isReadable: Bool { readableCount >= encoding.ratio.data }
+    package var isReadable: Bool { readableCount >= ratio.data }
 
     /// What the intact shards survive.
     package var protection: Protection { ShardPlacement(self, .server).protection }
 
     private func numbers(without shards: [ObservedShard]) -> [Int] {
         let present = shards.reduce(UInt32(0)) { $0 | 1 << $1.number }
-        return (0..<encoding.ratio.total).filter { present >> $0 & 1 == 0 }
+        return (0..<ratio.total).filter { present >> $0 & 1 == 0 }
     }
 }
 

@@ -24,6 +24,12 @@ package struct Remedies<Map: ClusterMap> {
         case .shardsLost, .shardsMissing, .shardDamaged, .shardsMisplaced, .converting,
             .unlistedShards:
             return ShardRemedies(planner, volume).command(for: issue.kind).map { [$0] } ?? []
+        case .objectsLost:
+            // A member that can read them shows that the others have the wrong bucket.
+            let isCertain = set.members.allSatisfy {
+                $0.base?.kind != .objects || $0.status?.objectFault?.isLoss == true
+            }
+            return isCertain ? [.decode(force: true)] : []
         case .onlyStale: return newestReplica(of: set).map { [.accept($0.server.key)] } ?? []
         case .underReplicated: return completion(of: volume)
         case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []
@@ -35,7 +41,9 @@ package struct Remedies<Map: ClusterMap> {
             // An encoded volume cannot be lowered to one replica, so its setting has to follow.
             let provided = ReplicaPlacement(providedBy: set.members.map(\.server.location))
             return resize(
-                set, to: set.isEncoded && set.wanted == 1 ? provided : set.row.replication)
+                set,
+                to: set.isEncoded && !set.isTiered && set.wanted == 1
+                    ? provided : set.row.replication)
         case .misplaced:
             guard set.isWhole, volume.job == nil,
                 case .failure(let obstacle) = Result(catching: { () throws(Obstacle) in

@@ -119,6 +119,9 @@ package struct VolumeHealth: Sendable {
         let (info, row) = (member.info, set.row)
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
+            if let fault = status.objectFault, fault != .unchecked {
+                add(fault.isLoss ? .objectsLost : .storeUnreachable, member)
+            }
             if status.isIncomplete { add(.incomplete, member) }
             if status.isScrubOverdue { add(.scrubOverdue, member) }
             if status.hints > 0 { add(.hints, member, count: UInt64(status.hints)) }

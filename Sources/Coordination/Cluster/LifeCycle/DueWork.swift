@@ -24,7 +24,7 @@ extension RuleReport.Collection {
             let lifeCycle = LifeCycle(planner: planner, set: set, rule: rule)
             guard let step = lifeCycle.dueStep, step != .encodeFullVolume else { continue }
             dueVolumes += 1
-            dueBytes &+= set.replicaSize
+            dueBytes &+= set.members.map(\.info.size).max() ?? 0
             guard obstacle == nil, dueVolumes <= Self.plannedLimit else { continue }
             obstacle = lifeCycle.obstacle(to: step).map { "volume \(id): \($0)" }
         }

@@ -93,7 +93,7 @@ package struct Intake {
         guard !ttl.isNone || rule?.hasLifeCycle == true else { return nil }
         let ages = [
             ttl.isNone ? nil : ttl.seconds, rule?.moveTo == diskType ? nil : rule?.moveAfterSeconds,
-            rule?.encodeAfterSeconds,
+            rule?.encodeAfterSeconds, rule?.tierAfterSeconds,
         ]
         return ages.compactMap(\.self).min().map { max(1, $0 / windowDivisor) }
     }

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 internal import ReplicaControl
 
-/// Decides what a volume is due for by its age: a move to another disk type, and then an encoding.
+/// Decides what a volume is due for by its age: a move to another disk type, an encoding, and the tier.
 ///
 /// The decision rests on the rule, the row, heartbeats and the time, so no progress is stored. The
 /// patrol comes by often enough, so a volume that is not due, or cannot take its step, needs no timer.
@@ -14,6 +14,7 @@ struct LifeCycle<Map: ClusterMap> {
         case encode
         /// The encoding that ``SchedulerSettings/encodeAfter`` asks for.
         case encodeFullVolume
+        case tier
     }
 
     /// How far a file may be dated ahead of the leader's clock before its date is ignored.
@@ -31,7 +32,8 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Whether some members have reached the rule's disk type, and others have not.
     var isHalfMoved: Bool {
-        guard let type = rule?.moveTo else { return false }
+        // An encoded volume never moves, so it would wait for its other members forever.
+        guard let type = rule?.moveTo, !self.set.isEncoded else { return false }
         let moved = self.set.members.count { $0.diskType == type }
         return moved > 0 && moved < self.set.members.count
     }
@@ -55,8 +57,15 @@ struct LifeCycle<Map: ClusterMap> {
         return rule.moveAfterSeconds
     }
 
+    private var awaitsTier: Bool {
+        rule?.tierAfterSeconds != nil && !self.set.isTiered
+            && self.set.row.encodings.listed.count == (self.set.isEncoded ? 1 : 0)
+    }
+
     var dueStep: DueStep? {
         let (set, quiet) = (self.set, planner.scheduler.settings.encodeAfter)
+        // A volume that is old enough skips the earlier steps, which may lack room.
+        if awaitsTier, !isHalfMoved, isAsOld(as: rule?.tierAfterSeconds) { return .tier }
         guard rule != nil || quiet != nil, set.row.encodings.listed.isEmpty, !set.isEncoded else {
             return nil
         }
@@ -104,7 +113,8 @@ struct LifeCycle<Map: ClusterMap> {
     func nextJob(_ note: inout VolumeSchedulingState) -> Job? {
         let now = planner.conditions.now
         let since = note.misdated.flatMap { $0.files >= fileCount ? $0.since : nil }
-        note.misdated = isMisdated && !set.isEncoded ? (fileCount, since ?? now) : nil
+        note.misdated =
+            isMisdated && (!set.isEncoded || awaitsTier) ? (fileCount, since ?? now) : nil
         guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole else { return nil }
         guard note.mayTry(step.kind, now: now) else {
             if step != .encodeFullVolume { note.blockedStep = note.errors[step.kind] }
@@ -154,6 +164,7 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Returns `nil` for an encode that is not worthwhile.
     private func plan(_ step: DueStep) throws(Obstacle) -> Job? {
+        if step == .tier { return try planner.plan(.tier, for: set.id) }
         if case .move(let type) = step {
             return try planner.waitingForRoom { planner throws(Obstacle) in
                 try MigrationPlanner(planner: planner, set: set.targeting(type)).nextMove()
@@ -172,5 +183,7 @@ struct LifeCycle<Map: ClusterMap> {
 }
 
 extension LifeCycle.DueStep {
-    fileprivate var kind: Job.Kind { if case .move = self { .migrate } else { .encode } }
+    fileprivate var kind: Job.Kind {
+        if case .move = self { .migrate } else { self == .tier ? .tier : .encode }
+    }
 }

@@ -50,8 +50,8 @@ package protocol ClusterMap {
     func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder]
     /// Returns the rows that the catalog should have for a server's directories.
     func directoryRows(of server: ConnectedServer) -> [DirectoryRow]
-    /// Why the masters cannot record encodings yet, if that is so.
-    var erasureBlocker: String? { get }
+    /// Why the masters cannot write some formats yet.
+    var formatBlockers: [StateFormat: String] { get }
 }
 
 /// An immutable description of a connected volume server.
@@ -75,6 +75,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     /// The server's disk types, sorted; `hdd` is the empty string.
     package let diskTypes: [String]
     package let level: ProtocolLevel
+    package let hasObjectStore: Bool
     /// Whether the server has sent no heartbeat for 15 s.
     package let isSilent: Bool
     /// The error for each peer that the server cannot replicate to, keyed by `host:port`.
@@ -87,7 +88,8 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         location: Location, host: String = "",
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
-        peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = []
+        peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = [],
+        hasObjectStore: Bool = false
     ) {
         self.key = key
         self.id = id
@@ -103,7 +105,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
             return row
         }
         self.diskTypes = diskTypes
-        self.level = level
+        (self.level, self.hasObjectStore) = (level, hasObjectStore)
         self.isSilent = isSilent
         (self.peerFailures, self.nearlyFull) = (peerFailures, nearlyFull)
     }
@@ -206,7 +208,7 @@ extension ClusterMap {
     package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
     package func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] { [] }
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
-    package var erasureBlocker: String? { nil }
+    package var formatBlockers: [StateFormat: String] { [:] }
     package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
 
     package var volumeIDs: [VolumeID] {

@@ -70,13 +70,19 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
     /// The leader chose the current setting for servers that may since have been lost or drained.
     func substitute(atLeast least: Int) -> ReplicaPlacement? {
         guard set.row.encodings.plainReplication != nil, set.canFence, set.hasSource,
-            !planner.conditions.isWarmingUp, let base = set.base?.shards, base.isComplete,
+            !planner.conditions.isWarmingUp, let base = set.base, base.isComplete,
             !hasServers(for: set.row.replication)
         else { return nil }
-        let choice = ThinSetting(set.row, shards: base.protection)
-        guard let best = best(choice, near: base.intact.map(\.server)), best != set.row.replication,
+        // A volume that was tiered from shards has kept the setting that the leader chose for them.
+        let choice = ThinSetting(
+            set.row,
+            shards: base.shards?.protection
+                ?? Protection(of: set.row.replication, hosts: set.wanted))
+        guard let best = best(choice, near: base.shards?.intact.map(\.server) ?? []),
+            best != set.row.replication,
             (min(least, set.wanted)...set.wanted).contains(best.copies),
-            !choice.isWeaker(best, than: set.row.replication) || !hasFullHolder(of: base),
+            !choice.isWeaker(best, than: set.row.replication)
+                || base.shards.map(hasFullHolder) != true,
             FailureDomain(best) >= set.row.encodings.domain
         else { return nil }
         return best

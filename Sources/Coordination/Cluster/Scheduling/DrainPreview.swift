@@ -27,7 +27,7 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
         var (map, last) = (self, Job?.none)
         while let set = ReplicaSet(id, in: map), set.isLive {
             let planner = scheduler.planner(map, conditions).afterOtherJobs
-            if let shards = set.base?.shards, map.moved.count < shards.encoding.ratio.total,
+            if let shards = set.base?.shards, map.moved.count < shards.ratio.total,
                 let job = try ShardPlanner(planner: planner, set: set).drain(shards)
             {
                 (map.moved, last) = (map.moved + job.shards, job)

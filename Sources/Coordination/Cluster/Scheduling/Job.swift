@@ -49,6 +49,8 @@ package enum JobRequest: Sendable, Hashable {
     case decode(force: Bool)
     /// Has every holder read its shards.
     case verifyShards
+    /// Moves the volume's data into the object store.
+    case tier
     /// Deletes the shards that neither the catalog nor a replica names.
     case discardShards
 }
@@ -270,7 +272,7 @@ package struct Job: Sendable {
     var yieldsToTools: Bool {
         if case .remove(_, _, isTool: true) = request { return false }
         return kind.isMove || [.repair, .cleanup, .remove, .replication].contains(kind)
-            || [.encode, .decode, .convert, .rebuild, .rebase, .retire].contains(kind)
+            || [.encode, .tier, .decode, .convert, .rebuild, .rebase, .retire].contains(kind)
     }
 
     init(_ kind: Kind, _ set: ReplicaSet, _ steps: [Step], load: Load = .light) {

@@ -27,6 +27,7 @@ extension JobRequest {
         case .vacuum: .vacuum
         case .audit: .audit
         case .encode: .encode
+        case .tier: .tier
         case .decode: .decode
         case .verifyShards: .verify
         }
@@ -101,6 +102,7 @@ extension Planner {
         case .encode(let ratio, _, let domain): return try encodings.encode(ratio, domain: domain)
         case .decode(let force):
             return try DecodingPlanner(planner: self, set: set).decode(force: force)
+        case .tier: return try TierPlanner(planner: self, set: set).tier()
         case .verifyShards:
             return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
         case .repair where set.isEncoded: return try encodings.repair()
@@ -250,7 +252,7 @@ extension Planner {
             return Job(.replication, set, [.reconfigure(MemberChange(domain: domain))])
         }
         try requireAllMembers(set)
-        if set.isEncoded, replication.copies == 1, set.members.count > 1 {
+        if set.isEncoded, !set.isTiered, replication.copies == 1, set.members.count > 1 {
             throw Obstacle(
                 .refused,
                 "the replicas of an encoded volume hold its index and deletes, so it needs at least "
@@ -380,6 +382,7 @@ extension Planner {
                 "the replicas on \(away.listed(8)) are deleted when those servers return"
                 + (set.isCatalogEnabled ? "" : ", if this master still leads then")
         }
+        if set.isTiered { job.remark += (away.isEmpty ? "" : "; ") + ObjectFolder.pruneAdvice }
         return job
     }
 

@@ -340,11 +340,15 @@ final class Planner<Map: ClusterMap> {
     ) -> Job {
         let (key, old) = (target.key, member.directory)
         // A replica left on the target by an interrupted move only needs to catch up.
-        let steps: [Step] =
-            (set.replica(on: key) == nil ? [.copy(to: key, diskType: set.diskType)] : []) + [
-                .catchUp(key), .reconfigure(MemberChange(add: key, drop: [old])),
-                .verify(without: [old]), .remove(old, .proof),
-            ]
+        var steps: [Step] =
+            set.replica(on: key) == nil ? [.copy(to: key, diskType: set.diskType)] : []
+        if set.isTiered, member.status?.objectFault?.isLoss != true {
+            steps.append(.erasure(.findObjects(key)))
+        }
+        steps += [
+            .catchUp(key), .reconfigure(MemberChange(add: key, drop: [old])),
+            .verify(without: [old]), .remove(old, .proof),
+        ]
         var job = Job(kind, set, steps, load: .transfer)
         (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
         job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
@@ -428,11 +432,12 @@ final class Planner<Map: ClusterMap> {
     func leastUseful(
         _ members: [ObservedReplica], _ replication: ReplicaPlacement
     ) -> ObservedReplica {
-        func rank(_ member: ObservedReplica) -> (Int, Int, UInt32, Int, Double) {
+        func rank(_ member: ObservedReplica) -> (Int, Int, UInt32, Int, Int, Double) {
             let rest = members.filter { $0.directory != member.directory }.map(\.server.location)
             let damage = member.status.map { $0.isIncomplete ? .max : $0.damagedFiles } ?? 0
             return (
                 replication.fit(rest), map.isDrained(member) ? 1 : 0, damage,
+                member.failsToReadObjects ? 1 : 0,
                 members.count(onHostOf: member.server),
                 targets.fill(member.server.key, member.diskType)
             )

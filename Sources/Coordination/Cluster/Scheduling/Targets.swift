@@ -138,6 +138,7 @@ struct Targets<Map: ClusterMap> {
         if server.isSilent { return "\(url) is not responding" }
         if planner.map.isDrained(server) { return "\(url) is being drained" }
         if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
+        if !server.hasObjectStore, set.isTiered { return server.lacksObjectStore }
         if let member = set.members.first(where: { server.failsWith($0.server) }) {
             return "changes fail between \(url) and \(member.server.url)"
         }

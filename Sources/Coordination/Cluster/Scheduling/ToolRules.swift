@@ -11,12 +11,14 @@ struct ToolRules {
     let set: ReplicaSet
 
     private func refusal(_ text: String) -> Obstacle {
-        Obstacle(.refused, "volume \(set.id) is erasure-coded, and \(text)")
+        Obstacle(
+            .refused,
+            "volume \(set.id) is \(set.isTiered ? "tiered" : "erasure-coded"), and \(text)")
     }
 
     /// Throws unless a tool's copy may become a member.
     func checkJoin(of copy: ObservedReplica) throws(Obstacle) {
-        guard set.isEncoded, copy.diskType != set.row.diskType else {
+        guard set.isEncoded, !set.isTiered, copy.diskType != set.row.diskType else {
             return
         }
         throw refusal(
@@ -59,7 +61,9 @@ struct ToolRules {
                 "volume \(set.id) may have newer replicas that the masters have not seen: start "
                     + "their servers, or go on without them (weed volume accept \(set.id))")
         }
-        if set.isEncoded {
+        if set.isTiered {
+            row.encodings.plainReplication? = setting
+        } else if set.isEncoded {
             guard row.encodings.plainReplication != nil else {
                 throw Obstacle(.busy, "volume \(set.id) is being encoded")
             }

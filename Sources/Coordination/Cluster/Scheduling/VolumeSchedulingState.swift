@@ -173,7 +173,7 @@ struct BackOff: Sendable {
             case .record, .reconfigure, .notify: (.milliseconds(25), .seconds(3))
             case .rejoin, .cleanup, .delete: (.milliseconds(500), .seconds(60))
             case .vacuum, .expire: (.seconds(900), .seconds(86_400))
-            case .encode: (.seconds(60), .seconds(21_600))
+            case .encode, .tier: (.seconds(60), .seconds(21_600))
             // Merges are not retried, but status needs the failure until an operator looks.
             case .merge: (.seconds(300), .seconds(600))
             case .heal: (.seconds(10), .seconds(3600))

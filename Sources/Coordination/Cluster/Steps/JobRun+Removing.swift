@@ -131,14 +131,18 @@ extension JobRun {
         guard staying.allSatisfy({ $0.base != nil }) else { return }
         for base in set.bases.map(\.encoding)
         where staying.contains(where: { $0.base?.id == base.id }) {
-            // A replica that is not open appears as `nil`, and may not depend on this base either.
-            let independent = directories.map(set.replica(in:)).filter { $0?.base?.id != base.id }
+            // A replica that is not open appears as `nil`, and may not depend on this base either. One on the
+            // same objects may be the last whose server can read them.
+            let lacksReader = staying.allSatisfy { $0.status?.objectFault != nil }
+            let independent = directories.map(set.replica(in:)).filter {
+                $0?.base?.id != base.id || lacksReader && $0?.failsToReadObjects == false
+            }
             guard !independent.isEmpty else { continue }
             // A replica on an abandoned base may block a repair, so it does not wait for a rebuild.
             // But it has the last copy of some files if the members cannot read theirs.
             let areAbandoned = independent.allSatisfy { $0.map(set.hasAbandonedBase) == true }
-            try await ShardRun(self).requireIntact(
-                base, tolerating: areAbandoned ? base.ratio.parity : 0)
+            try await BaseRun(self).requireIntact(
+                base, needsParity: !areAbandoned, leaving: directories)
         }
     }
 

@@ -168,11 +168,14 @@ struct ReplicaSource {
     ) throws(NeedleError) -> [PeerReadReply.Piece] {
         var pieces: [PeerReadReply.Piece] = []
         var room = PeerRead.byteLimit
-        for key in keys {
+        var series = RecordSeries(in: volume)
+        for (index, key) in keys.enumerated() where !series.isSlow {
             // Only the first record may be split, so that no piece ends within a header.
             let length = try volume.unverifiedRecord(key)?.length ?? 0
             guard pieces.isEmpty || length <= room else { break }
-            let piece = try piece(of: key, from: pieces.isEmpty ? offset : 0)
+            let piece = try piece(
+                of: key, from: pieces.isEmpty ? offset : 0, before: keys[(index + 1)...],
+                in: &series)
             // Check the length again, because the record may just have been replaced.
             let isWhole = piece.condition != .present || piece.length <= room
             guard pieces.isEmpty || isWhole else { break }
@@ -187,12 +190,14 @@ struct ReplicaSource {
     /// The record is verified only for its first piece. If it changes between pieces, the
     /// requesting peer finds a wrong length or checksum.
     private func piece(
-        of key: NeedleKey, from offset: UInt64
+        of key: NeedleKey, from offset: UInt64, before following: ArraySlice<NeedleKey>,
+        in series: inout RecordSeries
     ) throws(NeedleError) -> PeerReadReply.Piece {
         var piece = PeerReadReply.Piece(key: key, condition: .absent)
         let found: StoredRecord.Lookup =
             try offset == 0
-            ? volume.storedRecord(key) : volume.unverifiedRecord(key).map { .intact($0) } ?? .absent
+            ? series.record(key, before: following)
+            : volume.unverifiedRecord(key).map { .intact($0) } ?? .absent
         switch found {
         case .absent: break
         case .damaged(let remains):

@@ -135,7 +135,7 @@ package final class UnconvertedHost: Sendable {
         case .extract(let extraction): extraction.encoding.kind == .seaweedFS
         case .verify(let id), .remove(let id, _):
             find(id.volume)?.shards.freeze?.encoding == id.encoding
-        case .write, .locate: false
+        case .write, .locate, .findObjects: false
         }
     }
 
@@ -170,7 +170,7 @@ package final class UnconvertedHost: Sendable {
                 throw StepError(.stale, "\(id) has been reopened")
             }
             try remove([id.number], of: shards)
-        case .verify, .write, .locate:
+        case .verify, .write, .locate, .findObjects:
             throw StepError(.refused, "SeaweedFS's shards can only be converted or removed")
         }
         return reply

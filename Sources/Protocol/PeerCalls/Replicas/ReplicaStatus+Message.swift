@@ -23,6 +23,7 @@ extension ReplicaStatus {
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
             (base, localSize) = (Encoding(bytes: message.base), message.localSize)
+            objectFault = ObjectFault(code: message.objectFault, message.objectError)
         }
         (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
         (wasActive, storedEpoch, movedFrom) = (
@@ -53,6 +54,9 @@ extension ReplicaStatus {
             $0.movedFrom = movedFrom
             ($0.firstWrite, $0.formerSize) = (history.firstWrite, history.formerSize)
             if let base { ($0.base, $0.localSize) = (base.bytes, localSize) }
+            if let objectFault {
+                ($0.objectFault, $0.objectError) = (objectFault.code, objectFault.description)
+            }
         }
     }
 }

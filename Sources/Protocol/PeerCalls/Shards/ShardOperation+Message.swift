@@ -5,7 +5,7 @@ package import WireMessages
 extension ShardOperation {
     private enum Code: UInt32 {
         case write = 1
-        case verify, remove, extract, freeze, locate
+        case verify, remove, extract, freeze, locate, findObjects
     }
 
     /// Decodes an operation, and rejects values that this release does not know.
@@ -47,6 +47,8 @@ extension ShardOperation {
                     acceptsLoss: message.acceptsLoss))
         case .freeze: self = .freeze(volume, as: id.encoding)
         case .locate: self = .locate(id)
+        case .findObjects:
+            self = .findObjects(id.volume, try known(encoding, "encoding"), message.openID)
         }
     }
 
@@ -78,6 +80,9 @@ extension ShardOperation {
             name(volume, encoding)
             code = .freeze
         case .locate(let id): (code, message.id) = (.locate, id.message)
+        case .findObjects(let id, let encoding, let openID):
+            name(VolumeName(collection: "", id: id), encoding.id)
+            (code, message.encoding, message.openID) = (.findObjects, encoding.bytes, openID)
         }
         message.action = code.rawValue
         return message

@@ -4,7 +4,7 @@ package enum JobKind: String, Sendable, CaseIterable {
     case create, repair, rejoin, join, move, drain, balance, placement, migrate, replication
     case prepare, heal, audit, compare, merge, accept, forget
     case cleanup, remove, delete, expire, vacuum
-    case encode, decode, convert, rebuild, rebase, retire, verify
+    case encode, decode, convert, rebuild, rebase, retire, verify, tier
 
     /// Whether this is a control job, which keeps the volume available.
     ///

@@ -56,6 +56,7 @@ package struct RuleReport: Sendable {
         if let seconds = rule.encodeAfterSeconds { json.field("encodeAfterSeconds", seconds) }
         if rule.encodeAfter == .never { json.field("neverEncode", true) }
         if let text = rule[.shards] { json.field("shards", text) }
+        if let seconds = rule.tierAfterSeconds { json.field("tierAfterSeconds", seconds) }
         if let replacedPattern {
             json.object("replacedPattern") {
                 $0.field("pattern", replacedPattern.pattern)
@@ -102,6 +103,7 @@ extension RuleReport: Decodable {
         ("quotaBytes", .quota, "B"), ("moveAfterSeconds", .moveAfter, "s"),
         ("moveTo", .moveTo, nil),
         ("encodeAfterSeconds", .encodeAfter, "s"), ("shards", .shards, nil),
+        ("tierAfterSeconds", .tierAfter, "s"),
     ]
 
     /// Decodes an object, and throws a `RuleError` that names the first invalid key.

@@ -7,13 +7,17 @@ package struct CopyCount: Sendable, Decodable {
     package let volumes: Int
     /// The ratio of erasure-coded volumes, whose ``copies`` counts their thin replicas.
     package let ratio: String?
+    /// `true` for tiered volumes, whose ``copies`` are thin too.
+    package let isTiered: Bool?
 
-    package init(copies: Int, volumes: Int, ratio: String? = nil) {
+    package init(copies: Int, volumes: Int, ratio: String? = nil, isTiered: Bool? = nil) {
+        self.isTiered = isTiered
         (self.copies, self.volumes, self.ratio) = (copies, volumes, ratio)
     }
 
     private var copiesText: String {
-        ratio.map { "\($0) shards" } ?? (copies == 1 ? "one copy" : "\(copies) copies")
+        if isTiered == true { return "tiered data with \(Quantity.count(copies, "thin replica"))" }
+        return ratio.map { "\($0) shards" } ?? (copies == 1 ? "one copy" : "\(copies) copies")
     }
 
     /// Describes a healthy cluster, as in `4 volumes have one copy, 1 volume has 2 copies`.

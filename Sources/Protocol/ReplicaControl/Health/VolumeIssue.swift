@@ -25,6 +25,10 @@ package struct VolumeIssue: Sendable, Hashable {
         case onlyStale
         /// Too few shards are connected to read a base.
         case shardsLost
+        /// The object store lacks a part of a member's base, or has changed it.
+        case objectsLost
+        /// A member cannot reach its base in the object store.
+        case storeUnreachable
         /// Some files are damaged or lost in every connected member.
         case filesLost
         case underReplicated
@@ -88,7 +92,8 @@ package struct VolumeIssue: Sendable, Hashable {
 
         package var severity: Severity {
             switch self {
-            case .lost, .onlyStale, .shardsLost, .filesLost: .unreadable
+            case .lost, .onlyStale, .shardsLost, .objectsLost, .storeUnreachable, .filesLost:
+                .unreadable
             case .underReplicated, .damaged, .incomplete, .diverged, .hints, .unreplicatedChanges,
                 .failing, .shardsMissing, .shardDamaged:
                 .atRisk

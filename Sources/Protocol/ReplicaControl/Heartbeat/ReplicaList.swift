@@ -40,6 +40,9 @@ package struct ListedReplica: Sendable, Equatable {
             hash.add(status.standby, status.scrubbedAt, status.isScrubOverdue ? 1 : 0)
             // A full replica keeps the hash that a master of release 0.2 computes.
             if let base = status.base { hash.add(base.id, base.baseSize, status.localSize) }
+            if let fault = status.objectFault {
+                hash.add(UInt64(fault.code) &+ fault.description.stableHash)
+            }
         }
         return hash.finished(with: info.id)
     }

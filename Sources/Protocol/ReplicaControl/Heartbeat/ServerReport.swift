@@ -46,6 +46,7 @@ public struct ServerReport: Sendable, Equatable {
     package var level = ProtocolLevel.basic
     /// The name of the server's machine; empty if the host of ``url`` names it.
     package var hostID = ""
+    package var hasObjectStore = false
     /// The room of each directory, in the order of ``directorySlots``.
     package var rooms: [DirectoryRoom] = []
     package var shards = ShardTable()

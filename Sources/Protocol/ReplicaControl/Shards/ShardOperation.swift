@@ -4,7 +4,7 @@ package import Model
 ///
 /// It may be lost, delayed or duplicated.
 package enum ShardOperation: Sendable, Hashable {
-    /// Computes shards and streams them to their targets; replies with the complete encoding.
+    /// Computes shards and streams them to their targets, or uploads objects; replies with the complete encoding.
     case write(ShardWrite)
     /// Reads a shard from disk and renews its nonce; replies with its status, even if it is
     /// damaged.
@@ -19,6 +19,8 @@ package enum ShardOperation: Sendable, Hashable {
     case freeze(VolumeName, as: EncodingID)
     /// Has the server's thin replica ask the leader where the shards of this shard's encoding are.
     case locate(ShardID)
+    /// Fails unless the server finds all objects of an encoding; a replica that uses them renews its status.
+    case findObjects(VolumeID, Encoding, OpenID)
 }
 
 /// Specifies which shards to write, and from what.

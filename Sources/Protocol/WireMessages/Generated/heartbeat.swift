@@ -76,6 +76,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var errorCount: UInt64 = 0
     public var latencyCounts: [UInt64] = []
     public var site: [UInt64] = []
+    public var usesObjectStore = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -134,6 +135,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1061: try reader.read(&errorCount)
         case 1062: try reader.read(&latencyCounts)
         case 1070: try reader.read(&site)
+        case 1080: try reader.read(&usesObjectStore)
         default: reader.keep()
         }
     }
@@ -192,6 +194,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1061, errorCount)
         writer.write(1062, latencyCounts)
         writer.write(1070, site)
+        writer.write(1080, usesObjectStore)
     }
 }
 

@@ -32,6 +32,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var firstWrite: UInt64 = 0
     public var formerSize: UInt64 = 0
     public var hasUsedEpochs_p = false
+    public var objectFault: UInt32 = 0
+    public var objectError = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -59,6 +61,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 23: try reader.read(&firstWrite)
         case 24: try reader.read(&formerSize)
         case 25: try reader.read(&hasUsedEpochs_p)
+        case 26: try reader.read(&objectFault)
+        case 27: try reader.read(&objectError)
         default: reader.keep()
         }
     }
@@ -86,6 +90,8 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(23, firstWrite)
         writer.write(24, formerSize)
         writer.write(25, hasUsedEpochs_p)
+        writer.write(26, objectFault)
+        writer.write(27, objectError)
     }
 }
 

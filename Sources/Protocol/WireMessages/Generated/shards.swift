@@ -103,7 +103,7 @@ public struct VolumeServerPb_ShardLocation: WireMessage {
     }
 }
 
-/// action: 1 write, 2 verify, 3 remove, 4 extract, 5 seal, 6 locate.
+/// action: 1 write, 2 verify, 3 remove, 4 extract, 5 seal, 6 locate, 7 find objects.
 public struct VolumeServerPb_ShardOperation: WireMessage {
     public var action: UInt32 = 0
     public var id: VolumeServerPb_ShardID {

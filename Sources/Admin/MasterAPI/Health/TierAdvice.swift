@@ -1,0 +1,46 @@
+import Allocation
+import Cluster
+import Master
+import Model
+import Pages
+import ReplicaControl
+
+/// Describes the health issues of tiered volumes, with the commands that resolve them.
+struct TierAdvice {
+    let advice: Advice
+
+    var unreachable: HealthIssue? {
+        issue(.storeUnreachable, "tiered data that a server cannot reach") { _ in
+            "Check the object store, and [tier] in the security.toml of those servers. They try again every "
+                + "10 seconds, and need no restart."
+        }
+    }
+
+    var lost: HealthIssue? {
+        issue(.objectsLost, "missing or changed objects, so some files cannot be read") { first in
+            let lastResort = advice.examples(.objectsLost).lazy.compactMap {
+                advice.remedy(.objectsLost, of: $0)
+            }.first
+            return
+                "Check that all servers use the right bucket, "
+                + "restore the objects from their earlier versions, and run: "
+                + advice.command("volume verify \(first)")
+                + (lastResort.map {
+                    ". If they are lost for good, give up the files that need them: \($0)"
+                } ?? "")
+        }
+    }
+
+    private func issue(_ kind: VolumeIssue.Kind, _ title: String, remedy: (VolumeID) -> String)
+        -> HealthIssue?
+    {
+        let reasons = advice.replicas(kind).map { volume, issue, url in
+            let fault = issue.directory.flatMap(volume.set.replica(in:))?.status?.objectFault
+            return (volume.set.id, "on \(url), \(fault?.description ?? "")")
+        }
+        guard let first = reasons.first?.0 else { return nil }
+        return HealthIssue(
+            .unreadable, advice.title(kind, "has", "have", title), reasons: Advice.reasons(reasons),
+            remedy: remedy(first))
+    }
+}

@@ -1,0 +1,98 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Model
+internal import Platform
+internal import S3
+
+/// The bases in the bucket, with the leader's verdict on each.
+struct BucketSurvey {
+    enum State: String { case used, retired, unlisted }
+
+    struct Row: Sendable {
+        let folder: ObjectFolder
+        var objects = 0
+        var bytes: UInt64 = 0
+        var state = State.unlisted
+    }
+
+    private struct Page: Decodable, Sendable {
+        struct Volume: Decodable { var usedEncodings, retiredEncodings: [String]? }
+        var volumes: [Volume]
+    }
+
+    private static let parallelDeletes = 16
+
+    private let masters: MasterList
+    private let client: S3Client
+
+    init(_ masters: MasterList) throws {
+        (self.masters, client) = (masters, try TierSettings.reloadingClient())
+        guard client.isConfigured else {
+            throw CommandFailure.state(
+                "this command reaches the bucket by itself, but \(ObjectError.unconfigured), or use -config_dir"
+            )
+        }
+    }
+
+    /// Returns the folders in the order of their volumes; other objects are left out.
+    func rows() throws -> [Row] {
+        var found: [ObjectFolder: Row] = [:]
+        try list(prefix: ObjectFolder.root) { object in
+            guard let folder = ObjectFolder.parse(object.key)?.folder else { return }
+            found[folder, default: Row(folder: folder)].objects += 1
+            found[folder]?.bytes &+= object.size
+        }
+        return try judge(
+            found.values.sorted {
+                ($0.folder.volume, $0.folder.encoding) < ($1.folder.volume, $1.folder.encoding)
+            })
+    }
+
+    private func list(prefix: String, _ visit: (ListedObject) -> Void) throws(CommandFailure) {
+        do { try client.list(prefix: prefix) { visit($0) } } catch {
+            throw CommandFailure("\(error)")
+        }
+    }
+
+    private func judge(_ rows: [Row]) throws -> [Row] {
+        try AdminSession.with(masters) { cluster async throws(CommandFailure) in
+            try await cluster.requireTiering()
+            try await cluster.awaitWarmUp()
+            var rows = rows
+            for (index, folder) in rows.map(\.folder).enumerated() {
+                let volume = try await cluster.client.ask(
+                    Page.self, "GET", "/vol/replicas",
+                    [("volumeId", "\(folder.volume)"), ("objects", "true")],
+                    retriesUnreachable: true
+                ).volumes.first
+                let name = Encoding.name(of: folder.encoding)
+                rows[index].state =
+                    volume?.usedEncodings?.contains(name) == true
+                    ? .used
+                    : volume?.retiredEncodings?.contains(name) == true ? .retired : .unlisted
+            }
+            return rows
+        }
+    }
+
+    /// Deletes a folder's objects, if the leader still calls it retired; returns whether it did.
+    func delete(_ row: Row) throws -> Bool {
+        var keys: [String] = []
+        try list(prefix: row.folder.prefix) {
+            if ObjectFolder.parse($0.key)?.folder == row.folder { keys.append($0.key) }
+        }
+        guard try judge([row])[0].state == .retired else { return false }
+        // The first parts go first, so that what an interruption leaves is plainly incomplete.
+        keys.sort()
+        for first in stride(from: 0, to: keys.count, by: Self.parallelDeletes) {
+            let calls = keys[first...].prefix(Self.parallelDeletes).map { [client] key in
+                BackgroundCall<Result<Void, any Error>>(name: "prune") {
+                    Result { try client.delete(key) }.mapError { CommandFailure("\($0)") }
+                }
+            }
+            for result in try calls.map({ try $0.wait() }) { try result.get() }
+        }
+        return true
+    }
+}

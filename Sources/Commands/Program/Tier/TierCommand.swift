@@ -1,0 +1,121 @@
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Log
+internal import Model
+internal import ReplicaControl
+
+/// `weed tier`: the commands that work on the bucket itself.
+enum TierCommand {
+    static let command = Command(
+        "tier", "List or prune the objects of tiered volumes.",
+        details: """
+            weed tier list
+            weed tier prune -dryRun
+
+            These commands reach the bucket with the [tier] settings of their own security.toml. To move \
+            volumes there, use `weed volume tier` or `weed collection set -tierAfter`.
+            """, commands: [List.command, Prune.command])
+
+    private struct List: Runnable {
+        static let command = Command(
+            "list", "List the volumes' data in the bucket.",
+            details: """
+                weed tier list -o json
+
+                A folder is used by this cluster, retired so that prune deletes it, or unlisted. An unlisted \
+                one may belong to another cluster.
+                """, List.init)
+
+        let admin: AdminFlags
+
+        init(_ flags: FlagReader) { admin = AdminFlags(flags) }
+
+        func run() throws {
+            let rows = try BucketSurvey(admin.masters).rows()
+            guard admin.format == .text else { return Terminal.out(json(rows)) }
+            var table = TextTable("VOLUME#", "KEY", "OBJECTS#", "SIZE#", "STATE")
+            for row in rows {
+                table.add(
+                    "\(row.folder.volume)", row.folder.prefix, "\(row.objects)",
+                    Quantity.size(row.bytes), row.state.rawValue)
+            }
+            Terminal.out(table.text)
+        }
+    }
+
+    private struct Prune: Previewable {
+        static let command = Command(
+            "prune", "Delete the objects that no volume needs any more.",
+            details: """
+                weed tier prune -dryRun
+                weed tier prune -yes
+
+                Servers never delete objects, so those of decoded, deleted and expired volumes stay until this \
+                command. Snapshots of the servers' disks from before may need them. Never run it on a cluster \
+                that was started from a copy of another one's disks.
+                """, DryRun.option(Prune.init))
+
+        let admin: AdminFlags
+        let isConfirmed: Bool
+
+        init(_ flags: FlagReader) {
+            (admin, isConfirmed) = (
+                AdminFlags(flags, isDestructive: true), Confirmation.isGiven(flags)
+            )
+        }
+
+        func preview(_ preview: Preview) throws {
+            for row in try BucketSurvey(admin.masters).rows() where row.state == .retired {
+                preview.add(row.folder.prefix, volume: row.folder.volume) {
+                    "would be deleted: \(amount([row]))"
+                }
+            }
+        }
+
+        func run() throws {
+            let survey = try BucketSurvey(admin.masters)
+            let rows = try survey.rows()
+            let (retired, unlisted) = (
+                rows.filter { $0.state == .retired }, rows.filter { $0.state == .unlisted }
+            )
+            if !retired.isEmpty {
+                try Confirmation.ask("retired: \(amount(retired))", isGiven: isConfirmed)
+            }
+            var deleted: [BucketSurvey.Row] = []
+            defer {
+                Terminal.out(admin.format == .json ? json(deleted) : "deleted \(amount(deleted))")
+            }
+            for row in retired where try survey.delete(row) {
+                deleted.append(row)
+                if admin.format == .text { Terminal.out("\(row.folder.prefix): deleted") }
+            }
+            if !unlisted.isEmpty {
+                Terminal.error(
+                    "weed: kept \(amount(unlisted)) that this cluster does not know: see `weed tier list`"
+                )
+            }
+        }
+    }
+
+    private static func amount(_ rows: [BucketSurvey.Row]) -> String {
+        Quantity.count(rows.reduce(0) { $0 + $1.objects }, "object")
+            + " (\(Quantity.size(rows.reduce(0) { $0 &+ $1.bytes })))"
+    }
+
+    private static func json(_ rows: [BucketSurvey.Row]) -> String {
+        var json = JSONWriter(pretty: true)
+        json.array { list in
+            for row in rows {
+                list.object {
+                    $0.field("volume", row.folder.volume)
+                    $0.field("key", row.folder.prefix)
+                    $0.field("objects", row.objects)
+                    $0.field("bytes", row.bytes)
+                    $0.field("state", row.state.rawValue)
+                }
+            }
+        }
+        return json.text
+    }
+}

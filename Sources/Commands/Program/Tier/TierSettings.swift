@@ -1,0 +1,74 @@
+internal import ClusterClient
+internal import CommandSupport
+internal import Model
+internal import S3
+internal import Security
+internal import Sockets
+
+/// Reads the section `[tier]` of `security.toml`.
+///
+/// No other source of keys is asked, such as `AWS_*` variables or a metadata service.
+enum TierSettings {
+    static let names = [
+        "url", "region", "access_key", "secret_key", "session_token", "storage_class", "ca",
+    ].map { "tier.\($0)" }
+
+    /// Returns the settings, or `nil` if there are none; errors quote no value, which could be a key.
+    static func read(_ settings: SecuritySettings) throws(SecurityError) -> S3Settings? {
+        guard names.contains(where: { settings[$0] != nil }) else { return nil }
+        func word(_ name: String) throws(SecurityError) -> String? {
+            // A variable that was filled from a file often ends in a line break.
+            guard let words = settings[name]?.split(whereSeparator: \.isWhitespace) else {
+                return nil
+            }
+            guard words.count == 1, words[0].utf8.allSatisfy({ (0x21..<0x7f).contains($0) }) else {
+                throw settings.error(name, "must consist of ASCII characters, without blanks")
+            }
+            return String(words[0])
+        }
+        func required(_ name: String) throws(SecurityError) -> String {
+            guard let value = try word(name) else {
+                throw settings.error(
+                    name, "is missing: [tier] needs url, access_key and secret_key")
+            }
+            return value
+        }
+        guard let url = BucketURL(try required("tier.url")) else {
+            throw settings.error(
+                "tier.url",
+                "must be like https://bucket.host or https://host:9000/bucket, without keys or a folder"
+            )
+        }
+        let signer = try Signer(
+            region: word("tier.region") ?? "us-east-1", accessKey: required("tier.access_key"),
+            secretKey: required("tier.secret_key"), sessionToken: word("tier.session_token"))
+        let storageClass = try word("tier.storage_class")
+        guard url.isSecure || settings["tier.ca"] == nil else {
+            throw settings.error("tier.ca", "needs a tier.url with https")
+        }
+        do {
+            let authorities = try settings["tier.ca"].map {
+                PEMFile(name: $0, bytes: Array(try SettingsText.read($0).utf8))
+            }
+            return try S3Settings(
+                url: url, signer: signer, storageClass: storageClass, authorities: authorities)
+        } catch {
+            throw settings.error("tier.ca", "cannot be used: \(error)")
+        }
+    }
+
+    /// Returns a client that follows each reload of the settings.
+    static func reloadingClient() throws(CommandFailure) -> S3Client {
+        let (monitor, client) = (try SecurityFile.monitor(), S3Client())
+        do {
+            try monitor.subscribe("tier", files: { [$0["tier.ca"]].compactMap(\.self) }) {
+                settings in
+                let new = try read(settings)
+                return { client.apply(new) }
+            }
+        } catch {
+            throw .state("\(error)")
+        }
+        return client
+    }
+}

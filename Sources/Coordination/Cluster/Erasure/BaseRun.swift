@@ -1,0 +1,97 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Executes the steps that write and verify a base, in shards or in the object store.
+struct BaseRun: Sendable {
+    let job: JobRun
+    private var id: VolumeID { job.id }
+
+    init(_ job: JobRun) { self.job = job }
+
+    func ready(_ encoding: EncodingID, in set: ReplicaSet) throws(StepError) -> Base {
+        guard let entry = set.row.encodings[encoding], entry.isReady else {
+            throw StepError(.stale, "the encodings of volume \(id) have changed")
+        }
+        return Base(entry.encoding, in: set)
+    }
+
+    /// Lists a new encoding as pending, and has a member write it; without a ratio, as objects.
+    func write(
+        from directory: DirectoryID, _ ratio: ShardRatio? = nil, _ domain: FailureDomain? = nil,
+        to targets: [ShardTarget] = []
+    ) async throws(StepError) -> Encoding {
+        let set = try await job.awaitActiveMembers()
+        guard let source = set.members.first(where: { $0.directory == directory }),
+            let openID = source.status?.openID
+        else { throw StepError(.stale, "the members of volume \(id) have changed") }
+        let pending = job.environment.newEncoding(ratio)
+        try await job.update { row throws(StepError) in
+            row.encodings.list(pending, isReady: false)
+            row.encodings.domain = domain ?? row.encodings.domain
+            guard row.stage == .established, row.encodings[pending.id] != nil else {
+                throw StepError(.stale, "volume \(id) has changed")
+            }
+        }
+        let write = ShardWrite(
+            volume: set.name, diskType: set.row.diskType, encoding: pending,
+            source: .replica(openID), targets: targets.map(\.location))
+        guard
+            let encoding = try await ShardRun(job).perform(.write(write), on: source.server)
+                .encoding,
+            encoding.id == pending.id, encoding.ratio == ratio, encoding.isComplete
+        else {
+            throw StepError(.failed, "\(source.server.url) did not describe what it has written")
+        }
+        try await job.awaitReport { Base(encoding, in: $0).shards?.missing.isEmpty != false }
+        return encoding
+    }
+
+    func confirm(_ encoding: Encoding) async throws(StepError) {
+        try await requireIntact(encoding)
+        try await job.update { row throws(StepError) in
+            guard row.encodings[encoding.id] != nil else {
+                throw StepError(.stale, "the encodings of volume \(id) have changed")
+            }
+            row.encodings.list(encoding, isReady: true)
+        }
+    }
+
+    /// Throws unless the base is complete, or with `needsParity` false, at least readable.
+    ///
+    /// Every member but those that are `leaving` has to find the objects, because it may have another bucket.
+    func requireIntact(_ encoding: Encoding, needsParity: Bool = true, leaving: [DirectoryID] = [])
+        async throws(StepError)
+    {
+        if let ratio = encoding.ratio {
+            return try await ShardRun(job).requireIntact(
+                encoding, tolerating: needsParity ? 0 : ratio.parity)
+        }
+        let members = try job.currentReplicas().members.filter { !leaving.contains($0.directory) }
+        guard !members.isEmpty else {
+            throw StepError(.unreachable, "no member of volume \(id) is connected")
+        }
+        try await find(encoding, on: members)
+    }
+
+    func find(_ encoding: Encoding, on members: [ObservedReplica]) async throws(StepError) {
+        let results = await members.inParallel { member throws(StepError) in
+            try await ShardRun(job).perform(
+                .findObjects(id, encoding, member.status?.openID ?? 0), on: member.server)
+        }
+        for case (let member, .failure(let error)) in zip(members, results) {
+            throw StepError(
+                error.kind,
+                "\(member.server.url) cannot read the objects of volume \(id): \(error)"
+                    + (members.count > 1 ? "; all its servers need the same bucket" : "")
+            )
+        }
+    }
+
+    func scrub() async throws(StepError) {
+        try await ShardRun(job).scrub()
+        for base in try job.currentReplicas().bases where base.shards == nil {
+            try await requireIntact(base.encoding)
+        }
+    }
+}

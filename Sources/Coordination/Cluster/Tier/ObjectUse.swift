@@ -1,0 +1,35 @@
+internal import Allocation
+package import Model
+internal import ReplicaControl
+
+/// Decides which of a volume's objects `weed tier prune` may delete.
+///
+/// An encoding in neither list is unlisted, and may belong to another cluster.
+package struct ObjectUse: Sendable {
+    package let retired, used: [EncodingID]
+
+    package init(_ volume: VolumeHealth, _ conditions: Conditions) {
+        let (set, encodings) = (volume.set, volume.set.row.encodings)
+        let open = set.replicas.compactMap(\.observed?.base?.id)
+        let isCertain =
+            !conditions.isWarmingUp && !set.isProvisional && !ReplicaEvidence(set).isCatalogOutdated
+        let retired =
+            isCertain ? set.obsoleteEncodings(volume.note).filter { !open.contains($0) } : []
+        self.retired = retired
+        used = Set(encodings.listed.map(\.encoding.id) + encodings.retired + open).subtracting(
+            retired
+        ).sorted()
+    }
+}
+
+extension ReplicaSet {
+    /// How an operator restores a tiered volume whose replicas are all lost.
+    package var rescueFromObjects: String {
+        let folder = ObjectFolder(
+            volume: id, encoding: bases.last { $0.shards == nil }?.encoding.id ?? 0)
+        return
+            "join the objects in \(folder.prefix) into \("\(name).dat".shellWord) "
+            + "in a server's directory, send it SIGHUP, and "
+            + "run `weed volume accept \(id)`, which undoes the changes since it was tiered"
+    }
+}

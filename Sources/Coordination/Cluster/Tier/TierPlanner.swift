@@ -1,0 +1,77 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Plans the job that moves a volume's data into the object store.
+struct TierPlanner<Map: ClusterMap> {
+    let planner: Planner<Map>
+    let set: ReplicaSet
+
+    func tier() throws(Obstacle) -> Job {
+        guard !set.isTiered else { return try completion() }
+        try planner.require(.tiers, for: "tiering")
+        let members = try EncodingPlanner(planner: planner, set: set).sources()
+        try requireStore()
+        // Tiering is the way out of full disks, so without room the garbage is uploaded too.
+        let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
+        let site = members.filter { $0.status?.damagedFiles == members[0].status?.damagedFiles }
+            .flatMap(rewrites.sites).first(where: \.isInPlace)
+        let source = site?.member ?? members[0]
+        let compacts =
+            site != nil
+            && (source.base == nil || source.info.deletedByteCount > Self.terminatorBytes)
+
+        let rebased =
+            [source.directory] + members.map(\.directory).filter { $0 != source.directory }
+        var steps: [ErasureStep] =
+            compacts ? [.rebase(source.directory, .full(acceptsLoss: false))] : []
+        steps +=
+            [.upload(from: source.directory), .confirm] + rebased.map { .rebase($0, .written) }
+        var job = Job(
+            .tier, set, [.prepare, .heal] + steps.map(Step.erasure) + [.plan(.completion)],
+            load: .compaction)
+        job.bytes = compacts ? source.liveSize : source.info.size
+        job.diskBytes = (set.diskSize, Footprint(set).thin * UInt64(members.count))
+        if compacts, let site { job.claims = [site.claim] }
+        if site == nil, source.info.deletedByteCount > Self.terminatorBytes {
+            job.remark =
+                "its deleted files are uploaded too, because no disk has room to compact it"
+        }
+        return job
+    }
+
+    /// The garbage of a thin replica without deletes.
+    private static var terminatorBytes: UInt64 { 32 }
+
+    private func requireStore() throws(Obstacle) {
+        guard let server = set.members.first(where: { !$0.server.hasObjectStore })?.server else {
+            return
+        }
+        throw Obstacle(.refused, server.lacksObjectStore)
+    }
+
+    /// Plans what an interrupted job has left undone, if anything.
+    private func completion() throws(Obstacle) -> Job {
+        guard
+            set.members.contains(where: { $0.base?.kind != .objects })
+                || set.row.encodings.listed.count > 1
+        else {
+            var job = Job(.tier, set, [])
+            job.remark = "it is already tiered"
+            return job
+        }
+        try requireStore()
+        try planner.requireRebasable(set)
+        for base in set.bases where base.shards == nil {
+            try planner.requireReadable(base, of: set)
+        }
+        return Job(.tier, set, [.plan(.completion)], load: .compaction)
+    }
+}
+
+extension ConnectedServer {
+    var lacksObjectStore: String {
+        "\(url) has no object store: "
+            + (supports(.sites) ? "add [tier] to its security.toml" : "upgrade it")
+    }
+}

@@ -1,0 +1,112 @@
+internal import Model
+internal import Needles
+internal import Platform
+internal import Synchronization
+
+/// Reads a base from its parts in the object store.
+///
+/// Parts have no checksums of their own. The replica verifies each record against its table.
+struct ObjectBase: BaseSource {
+    let encoding: Encoding
+    let folder: ObjectFolder
+    private let store: any ObjectStore
+
+    init(_ encoding: Encoding, of volume: VolumeID, in store: any ObjectStore) {
+        precondition(
+            encoding.kind == .objects && encoding.isComplete, "the encoding describes no objects")
+        (self.encoding, self.store, folder) = (
+            encoding, store, ObjectFolder(volume: volume, encoding: encoding.id)
+        )
+    }
+
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
+        var done = 0
+        while done < buffer.count {
+            let (part, start) = (offset + UInt64(done)).quotientAndRemainder(
+                dividingBy: UInt64(encoding.pageSize))
+            let (key, count) = (
+                folder.key(ofPart: part),
+                min(buffer.count - done, Int(encoding.pageSize) - Int(start))
+            )
+            do {
+                try unsafe store.read(
+                    key, at: start, into: .init(rebasing: buffer[done..<done + count]))
+            } catch {
+                throw error.kind == .missing
+                    ? .missing("object \(key): \(error)") : .unreachable(error.description)
+            }
+            done += count
+        }
+    }
+
+    /// Checks by a listing that every part is there with its size, and downloads nothing.
+    func verify(isCancelled: () -> Bool) throws(BaseError) {
+        var (lacking, isArchived) = (Set(0..<encoding.partCount), false)
+        do {
+            try store.list(prefix: folder.prefix) { object in
+                guard let (place, part) = ObjectFolder.parse(object.key), place == folder,
+                    part < encoding.partCount
+                else { return }
+                if object.size == encoding.range(ofPart: part).count { lacking.remove(part) }
+                if object.isArchived { isArchived = true }
+            }
+        } catch {
+            throw .unreachable(error.description)
+        }
+        if let first = lacking.min() {
+            throw .missing(
+                "object \(folder.key(ofPart: first)) is missing or has another size"
+                    + (lacking.count > 1
+                        ? ", like \(lacking.count - 1) more of the \(encoding.partCount)" : ""))
+        }
+        if isArchived {
+            throw .unreachable(
+                "objects in \(folder.prefix) are archived: move them to a class that can be read at once"
+            )
+        }
+    }
+
+    func checkingParity() -> any BaseSource { ReadBack(self) }
+}
+
+/// Compares what a scan reads with the checksum of the upload, which so needs no second download.
+private final class ReadBack: BaseSource {
+    private static let piece = 4 << 20
+
+    private let base: ObjectBase
+    /// The checksum of the first `length` bytes.
+    private let sum = Mutex<(length: UInt64, checksum: UInt32)>((0, 0))
+
+    init(_ base: ObjectBase) { self.base = base }
+
+    func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
+        try advance(to: offset) { false }
+        try unsafe base.read(into: buffer, at: offset)
+        let (length, checksum) = sum.withLock { $0 }
+        let end = offset + UInt64(buffer.count)
+        guard length < end else { return }
+        let new = unsafe CRC32C.checksum(
+            UnsafeRawBufferPointer(rebasing: buffer[Int(length - offset)...]).bytes,
+            continuing: checksum)
+        sum.withLock { if $0.length < end { $0 = (end, new) } }
+    }
+
+    func verify(isCancelled: () -> Bool) throws(BaseError) {
+        try advance(to: base.encoding.baseSize, isCancelled: isCancelled)
+        guard [sum.withLock { $0.checksum }] == base.encoding.checksums else {
+            throw .damaged(
+                "the store returns other bytes than were uploaded to \(base.folder.prefix)")
+        }
+    }
+
+    /// Reads what the scan has skipped.
+    private func advance(to end: UInt64, isCancelled: () -> Bool) throws(BaseError) {
+        while case let start = sum.withLock({ $0.length }), start < end {
+            if isCancelled() { throw .unreachable("reading the objects back was stopped") }
+            var bytes = [UInt8](repeating: 0, count: min(Self.piece, Int(end - start)))
+            try unsafe bytes.withUnsafeMutableBufferPointer { all throws(BaseError) in
+                try unsafe read(into: UnsafeMutableRawBufferPointer(all), at: start)
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+internal import Model
+internal import Needles
+internal import Platform
+internal import ReplicaControl
+internal import Synchronization
+
+/// Uploads data files to the object store, as plain parts.
+package final class ObjectWriter: Sendable {
+    private let partBytes: UInt32
+    /// The number of parts that are in memory and under way at a time.
+    private let lanes: Int
+    private let running = Mutex<Set<EncodingID>>([])
+
+    package init(partBytes: UInt32 = 16 << 20, lanes: Int = 4) {
+        (self.partBytes, self.lanes) = (partBytes, lanes)
+    }
+
+    /// Uploads the replica as it is now, and returns the complete encoding.
+    func upload(
+        _ volume: Volume, as pending: Encoding, to store: any ObjectStore, _ progress: ShardProgress
+    ) throws -> Encoding {
+        let folder = ObjectFolder(volume: volume.id, encoding: pending.id)
+        // A duplicate request could find a longer data file, and must not replace any part.
+        let duplicate = StepError(.stale, "\(folder.prefix) was written by an earlier request")
+        guard running.withLock({ $0.insert(pending.id).inserted }) else { throw duplicate }
+        defer { running.withLock { _ = $0.remove(pending.id) } }
+        var isUsed = false
+        try store.list(prefix: folder.prefix) { _ in isUsed = true }
+        if isUsed { throw duplicate }
+
+        let snapshot = try volume.snapshotForBase(acceptsThin: true)
+        var encoding = pending
+        (encoding.baseSize, encoding.pageSize) = ((snapshot.length + 7) / 8 * 8, partBytes)
+        guard encoding.partCount <= ObjectFolder.partLimit else {
+            throw StepError(
+                .refused, "volume \(volume.id) is too large for \(ObjectFolder.partLimit) objects")
+        }
+        encoding.checksums = [try send(snapshot, as: encoding, into: folder, of: store, progress)]
+        return encoding
+    }
+
+    /// Returns the checksum of all parts.
+    private func send(
+        _ snapshot: DataSnapshot, as encoding: Encoding, into folder: ObjectFolder,
+        of store: any ObjectStore, _ progress: ShardProgress
+    ) throws -> UInt32 {
+        var (checksum, calls) = (UInt32(0), [BackgroundCall<Result<Void, any Error>>]())
+        let isOver = Atomic(false)
+        defer {
+            isOver.store(true, ordering: .relaxed)
+            for call in calls { _ = try? call.wait() }
+        }
+        for part in 0..<encoding.partCount {
+            // The first part tests the bucket, and the last one shows that the folder is complete.
+            let isAlone = lanes == 1 || part == 0 || part == encoding.partCount - 1
+            while calls.count >= (isAlone ? 1 : lanes) { try calls.removeFirst().wait().get() }
+            let (key, range) = (folder.key(ofPart: part), encoding.range(ofPart: part))
+            let bytes = try unsafe [UInt8](unsafeUninitializedCapacity: range.count) {
+                buffer, count in
+                try unsafe snapshot.read(
+                    into: .init(start: buffer.baseAddress, count: range.count), at: range.lowerBound
+                )
+                count = range.count
+            }
+            checksum = unsafe CRC32C.checksum(bytes.span.bytes, continuing: checksum)
+            @Sendable func put() throws {
+                try store.put(key, bytes) {
+                    isOver.load(ordering: .relaxed) || progress.isCancelled
+                }
+            }
+            if isAlone {
+                try put()
+            } else {
+                calls.append(BackgroundCall(name: "upload") { Result(catching: put) })
+            }
+            if part == 0 { try probe(key, in: store) }
+            try progress.advance(to: range.upperBound)
+        }
+        return checksum
+    }
+
+    /// Catches archive classes and write-only keys before the rest is paid for.
+    private func probe(_ key: String, in store: any ObjectStore) throws(StepError) {
+        var bytes = [UInt8](repeating: 0, count: 8)
+        do {
+            try unsafe bytes.withUnsafeMutableBytes { try unsafe store.read(key, at: 0, into: $0) }
+        } catch {
+            throw StepError(.failed, "the first uploaded object cannot be read: \(error)")
+        }
+    }
+}

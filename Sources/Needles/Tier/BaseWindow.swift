@@ -1,0 +1,65 @@
+internal import Bytes
+internal import Synchronization
+
+/// Holds a part of one large record from the object store, for the many small reads of a download.
+final class BaseWindow: Sendable {
+    /// The size of a window, which holds a file of 8 MiB with its fields.
+    static let capacity = 8 << 20 + 128 << 10
+    /// The memory for all windows of the process.
+    private static let budget = 256 << 20
+    private static let used = Atomic(0)
+
+    private struct State {
+        /// The ranges that are worth reading ahead in.
+        var wanted: [Range<UInt64>]
+        var start: UInt64 = 0
+        var bytes = ByteBuffer()
+        var leased = 0
+    }
+
+    private let base: BaseReader
+    private let state = Mutex(State(wanted: []))
+
+    init(on base: BaseReader) { self.base = base }
+
+    deinit { Self.used.subtract(state.withLock { $0.leased }, ordering: .relaxed) }
+
+    func expect(_ ranges: [Range<UInt64>]) { state.withLock { $0.wanted = ranges } }
+
+    /// Appends a range to `buffer`; returns `false` if that would block, and must not.
+    @discardableResult
+    func read(_ range: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool = true)
+        throws(NeedleError) -> Bool
+    {
+        var bytes = state.withLock {
+            range.lowerBound < $0.start
+                ? nil : $0.bytes.getSlice(at: Int(range.lowerBound - $0.start), length: range.count)
+        }
+        if bytes == nil, mayBlock {
+            let ahead = lease(from: range)
+            let all = try base.download(ahead ?? range)
+            if ahead != nil { state.withLock { ($0.start, $0.bytes) = (range.lowerBound, all) } }
+            bytes = all.getSlice(at: 0, length: range.count)
+        }
+        // A slice would keep the whole window in memory after its lease has ended.
+        if let bytes { buffer.writeImmutableBuffer(bytes) }
+        return bytes != nil
+    }
+
+    /// Returns the next range to hold, or `nil` if nothing more is wanted or no memory is left.
+    private func lease(from range: Range<UInt64>) -> Range<UInt64>? {
+        state.withLock { state in
+            guard let wanted = state.wanted.first(where: { $0.contains(range.lowerBound) }),
+                case let ahead = (range.lowerBound..<wanted.upperBound).prefix(Self.capacity),
+                ahead.count > range.count
+            else { return nil }
+            let more = max(0, ahead.count - state.leased)
+            guard Self.used.add(more, ordering: .relaxed).newValue <= Self.budget else {
+                Self.used.subtract(more, ordering: .relaxed)
+                return nil
+            }
+            (state.leased, state.bytes) = (state.leased + more, ByteBuffer())
+            return ahead
+        }
+    }
+}

@@ -1,0 +1,98 @@
+internal import Bytes
+internal import HTTPClient
+internal import HTTPServer
+internal import Platform
+internal import Sockets
+internal import Synchronization
+
+/// One HTTP exchange on an event loop, for which another thread waits.
+final class BlockingCall: ResponseReceiver, Sendable {
+
+    struct Response: Sendable {
+        let head: ResponseHead
+        var body: [UInt8] = []
+    }
+
+    /// The room for an error document.
+    private static let errorBytes = 64 << 10
+
+    private let address: String
+    private let limit: Int
+    private let received = Mutex<Response?>(nil)
+    private let result = Mutex<Result<Response, ClientError>?>(nil)
+    private let finished = Semaphore()
+
+    init(to address: String, responseLimit: Int) {
+        (self.address, limit) = (address, max(responseLimit, Self.errorBytes))
+    }
+
+    /// Sends a request, and fails after `timeout` without progress, or once `isCancelled`.
+    func run(
+        head: ByteBuffer, body: [UInt8], timeout: Duration, with client: HTTPClient, on loop: Loop,
+        isCancelled: () -> Bool
+    ) throws(ClientError) -> Response {
+        loop.execute { [self] in
+            var request = ClientRequest(
+                address: address, head: head, body: body.isEmpty ? .none : .source(Pieces(body)))
+            request.timeout = timeout
+            cancelWhenOver(client.open(request, on: loop, receiver: self), on: loop)
+        }
+        // The timer outlives the exchange, and must not keep its body.
+        defer { result.withLock { $0 = .failure(.cancelled(address)) } }
+        while true {
+            _ = finished.wait(.milliseconds(200))
+            if let result = result.withLock({ $0 }) { return try result.get() }
+            if isCancelled() { throw .cancelled(address) }
+        }
+    }
+
+    /// Polls, because the call must not leave its loop.
+    private func cancelWhenOver(_ call: ClientCall, on loop: Loop) {
+        guard result.withLock({ $0 == nil }) else { return call.cancel() }
+        loop.after(.milliseconds(200)) { self.cancelWhenOver(call, on: loop) }
+    }
+
+    func begin(_ head: ResponseHead) {
+        received.withLock {
+            $0 = Response(head: head)
+            $0?.body.reserveCapacity(min(limit, Int(clamping: head.contentLength ?? 0)))
+        }
+    }
+
+    func receive(_ piece: ByteBuffer) {
+        guard received.withLock({ $0?.body.count ?? 0 }) + piece.readableBytes <= limit else {
+            return failed(.tooLarge(address, limit: UInt64(limit)))
+        }
+        var response = received.withLock { $0.take() }
+        unsafe piece.withUnsafeReadableBytes { unsafe response?.body.append(contentsOf: $0) }
+        received.withLock { $0 = response }
+    }
+
+    func end() {
+        finish(received.withLock { $0.take() }.map { .success($0) } ?? .failure(.closed(address)))
+    }
+
+    func failed(_ error: ClientError) { finish(.failure(error)) }
+
+    private func finish(_ outcome: Result<Response, ClientError>) {
+        result.withLock { $0 = $0 ?? outcome }
+        finished.signal()
+    }
+
+    /// Sends a body in pieces, each of which restarts the timeout, so that a slow link suffices.
+    private final class Pieces: BodySource {
+        private var rest: ArraySlice<UInt8>
+
+        init(_ bytes: [UInt8]) { rest = bytes[...] }
+
+        func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
+            let piece = rest.prefix(256 << 10)
+            rest = rest.dropFirst(piece.count)
+            var buffer = ByteBuffer(capacity: piece.count)
+            unsafe piece.withUnsafeBytes { _ = unsafe buffer.writeBytes($0.bytes) }
+            then(.success(piece.isEmpty ? nil : buffer))
+        }
+
+        func finished() { rest = [] }
+    }
+}

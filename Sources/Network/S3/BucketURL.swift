@@ -1,0 +1,28 @@
+internal import Model
+
+/// The address of a bucket, with its name in either the host or the path.
+package struct BucketURL: Sendable, Equatable, CustomStringConvertible {
+    package let isSecure: Bool
+    let server: HostPort
+    /// Empty, or a slash and the bucket's name.
+    let path: String
+
+    /// Parses `http[s]://host[:port][/bucket]`; a user, a query or a longer path is refused.
+    package init?(_ text: String) {
+        let form =
+            /(?i)(https?):\/\/([a-z0-9._-]+|\[[0-9a-f:.]+\])(:[0-9]+)?(\/[a-z0-9][a-z0-9._-]*)?\/?/
+        guard text.allSatisfy(\.isASCII), let match = text.wholeMatch(of: form) else { return nil }
+        let isSecure = match.1.count == 5
+        guard let server = HostPort(match.2.lowercased() + (match.3 ?? (isSecure ? ":443" : ":80")))
+        else { return nil }
+        (self.isSecure, self.server, path) = (isSecure, server, String(match.4 ?? ""))
+    }
+
+    /// The `Host` header, without a default port, because proxies drop that and so break the signature.
+    var host: String {
+        let usual = isSecure ? ":443" : ":80"
+        return String("\(server)".dropLast("\(server)".hasSuffix(usual) ? usual.count : 0))
+    }
+
+    package var description: String { "\(isSecure ? "https" : "http")://\(host)\(path)" }
+}

@@ -1,0 +1,87 @@
+internal import Model
+
+/// Finds elements in the flat XML that stores answer with.
+private struct Element {
+    let bytes: ArraySlice<UInt8>
+
+    func all(_ name: String) -> [Element] {
+        let (open, close) = (Array("<\(name)>".utf8), Array("</\(name)>".utf8))
+        var (found, start) = ([Element](), Int?.none)
+        for index in bytes.indices where bytes[index] == UInt8(ascii: "<") {
+            if bytes[index...].starts(with: open) { start = index + open.count }
+            if bytes[index...].starts(with: close), let first = start.take() {
+                found.append(Element(bytes: bytes[first..<index]))
+            }
+        }
+        return found
+    }
+
+    subscript(name: String) -> String? { all(name).first?.text }
+
+    private var text: String {
+        let text = String(decoding: bytes, as: UTF8.self)
+        guard bytes.contains(UInt8(ascii: "&")) else { return text }
+        return text.replacing(/&(#x|#)?(\w+);/) { match -> String in
+            let named: [Substring: String] = [
+                "amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'",
+            ]
+            let number = UInt32(match.2, radix: match.1 == "#x" ? 16 : 10).flatMap(
+                UnicodeScalar.init)
+            return (match.1 == nil ? named[match.2] : number.map(String.init)) ?? String(match.0)
+        }
+    }
+}
+
+/// One answer to ListObjectsV2.
+struct ListingPage {
+    private(set) var objects: [ListedObject] = []
+    private(set) var continuation: String?
+
+    /// Returns `nil` for any other document, which must not pass for an empty bucket.
+    init?(_ body: [UInt8]) {
+        let document = Element(bytes: body[...])
+        guard body.suffix(64).contains(Array("</ListBucketResult>".utf8)) else { return nil }
+        for entry in document.all("Contents") {
+            guard let key = entry["Key"], let size = entry["Size"].flatMap({ UInt64($0) }) else {
+                return nil
+            }
+            objects.append(
+                ListedObject(
+                    key: key, size: size,
+                    isArchived: ["GLACIER", "DEEP_ARCHIVE"].contains(entry["StorageClass"])))
+        }
+        guard document["IsTruncated"] == "true" else { return }
+        guard let token = document["NextContinuationToken"], !token.isEmpty else { return nil }
+        continuation = token
+    }
+}
+
+extension ObjectError {
+    /// Describes an error response by its code alone, because its message may quote the access key.
+    init(status: Int, body: [UInt8], from url: BucketURL) {
+        let code = Element(bytes: body[...])["Code"].flatMap {
+            $0.count <= 64 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
+                ? $0 : nil
+        }
+        let advice: String? =
+            switch (status, code) {
+            case (_, "RequestTimeTooSkewed"): "correct this machine's clock"
+            case (_, "InvalidObjectState"): "restore the objects from their archive class"
+            case (_, "InvalidStorageClass"): "check tier.storage_class"
+            case (_, "ExpiredToken"), (_, "InvalidToken"): "renew tier.session_token"
+            case (_, "NoSuchBucket"): "check tier.url, or create the bucket"
+            case (300..<400, _), (_, "AuthorizationHeaderMalformed"):
+                "check tier.url and tier.region"
+            case (401, _), (403, _): "check the keys in [tier], and their rights"
+            default: nil
+            }
+        let isMissing = status == 404 && code == "NoSuchKey" || status == 416
+        let mayPass =
+            status >= 500 && status != 507 || status == 408 || status == 429
+            || code == "RequestTimeout"
+        self.init(
+            isMissing ? .missing : mayPass ? .unavailable : .refused,
+            "\(url) answered \(status)" + (code.map { " \($0)" } ?? "")
+                + (advice.map { ": \($0)" } ?? ""))
+    }
+}

@@ -1,0 +1,127 @@
+internal import Bytes
+internal import Glibc
+internal import HTTPClient
+internal import Model
+internal import Platform
+internal import Sockets
+internal import Synchronization
+
+/// Sends signed requests with the current settings, and decides how long to keep trying.
+final class S3Transport: Sendable {
+    struct Patience {
+        /// For a request that a client may be waiting for.
+        static let brief = Patience(
+            tries: 3, total: .seconds(10), silence: .seconds(5), transfer: .seconds(120))
+        /// For a part of an upload, whose failure wastes all earlier parts.
+        static let long = Patience(
+            tries: .max, total: .seconds(300), silence: .seconds(60), transfer: .seconds(3600))
+
+        let tries: Int
+        /// The time after which no attempt begins, and the limits of one without and with progress.
+        let total, silence, transfer: Duration
+    }
+
+    /// The number of requests that may wait for a store which has stopped answering.
+    private static let probeLimit = 8
+    /// Transfers have their own threads, so that they do not delay the server's other requests.
+    private static let loops = Loops(count: 2, name: "s3")
+
+    private struct State {
+        var settings: S3Settings?
+        var client: HTTPClient?
+        var traffic = ObjectTraffic()
+        var isClosed = false
+        var waiting = 0
+        var answeredAt: ContinuousClock.Instant?
+        /// The last failure, if the store has given no answer to any request since that one began.
+        var silence: ObjectError?
+    }
+
+    /// An endpoint of its own keeps the cluster's certificates from the store.
+    private let tls = TLSEndpoint("tier_client", .client)
+    private let state = Mutex(State())
+
+    var settings: S3Settings? { state.withLock { $0.settings } }
+    var traffic: ObjectTraffic { state.withLock { $0.traffic } }
+
+    func apply(_ settings: S3Settings?) {
+        state.withLock { state in
+            (state.settings, state.silence) = (settings, nil)
+            guard let settings else { return }
+            tls.apply(settings.tls.map { .required($0) } ?? .plaintext)
+            state.client = state.client ?? HTTPClient(loops: Self.loops, tls: tls)
+        }
+    }
+
+    func close() { state.withLock { $0.isClosed = true } }
+
+    /// Repeats a request until `accept` takes its successful response.
+    func send<Value>(
+        _ request: S3Request, _ patience: Patience = .brief, isCancelled: () -> Bool = { false },
+        accept: (BlockingCall.Response, BucketURL) throws(ObjectError) -> Value
+    ) throws(ObjectError) -> Value {
+        let deadline = ContinuousClock.now + patience.total
+        var (tries, pause) = (0, Duration.milliseconds(100))
+        func isOver() -> Bool { state.withLock { $0.isClosed } || isCancelled() }
+        while true {
+            do throws(ObjectError) {
+                let (response, url) = try attempt(request, patience, isOver: isOver)
+                guard response.head.status < 300 else {
+                    throw ObjectError(status: response.head.status, body: response.body, from: url)
+                }
+                return try accept(response, url)
+            } catch {
+                state.withLock { $0.traffic.failures += 1 }
+                let next = ContinuousClock.now + pause * Double.random(in: 0.5...1)
+                (tries, pause) = (tries + 1, min(pause * 4, .seconds(10)))
+                guard error.kind == .unavailable, tries < patience.tries, next < deadline else {
+                    throw error
+                }
+                while ContinuousClock.now < next {
+                    if isOver() { throw error }
+                    usleep(20_000)
+                }
+            }
+        }
+    }
+
+    private func attempt(_ request: S3Request, _ patience: Patience, isOver: () -> Bool)
+        throws(ObjectError) -> (BlockingCall.Response, BucketURL)
+    {
+        let (settings, client) = try state.withLock { state throws(ObjectError) in
+            guard !state.isClosed else { throw ObjectError(.refused, "this server is stopping") }
+            guard let settings = state.settings, let client = state.client else {
+                throw .unconfigured
+            }
+            if let silence = state.silence, state.waiting >= Self.probeLimit { throw silence }
+            state.waiting += 1
+            state.traffic.requests += 1
+            return (settings, client)
+        }
+        defer { state.withLock { $0.waiting -= 1 } }
+        let (url, began) = (settings.url, ContinuousClock.now)
+        var (target, headers) = settings.signer.sign(request, for: url, at: Int(WallClock.seconds))
+        if request.method == "PUT" { headers.append(("content-length", "\(request.body.count)")) }
+        do throws(ClientError) {
+            let response = try BlockingCall(
+                to: "\(url.server)", responseLimit: request.responseLimit
+            ).run(
+                head: ClientRequest.head(request.method, target, to: url.host, headers: headers),
+                body: request.body,
+                timeout: patience.silence, with: client, on: Self.loops.next()
+            ) { isOver() || ContinuousClock.now - began > patience.transfer }
+            state.withLock { state in
+                (state.answeredAt, state.silence) = (.now, nil)
+                state.traffic.uploadedBytes += UInt64(request.body.count)
+                state.traffic.downloadedBytes += UInt64(response.body.count)
+            }
+            return (response, url)
+        } catch {
+            let failure = ObjectError(.unavailable, "the object store failed: \(error)")
+            if ContinuousClock.now - began > .seconds(2) {
+                state.withLock { if $0.answeredAt ?? began <= began { $0.silence = failure } }
+            }
+            throw failure
+        }
+    }
+}

@@ -1,0 +1,93 @@
+internal import Digests
+internal import Glibc
+
+/// One request to a bucket.
+struct S3Request: Sendable {
+    let method: String
+    /// Empty for the bucket itself.
+    var key = ""
+    var query: [String: String] = [:]
+    /// Further headers by their lowercase names, which are all signed.
+    var headers: [String: String] = [:]
+    var body: [UInt8] = []
+    /// The length of the longest body that a successful response may have.
+    var responseLimit = 0
+}
+
+/// Signs requests with AWS Signature Version 4.
+package struct Signer: Sendable, CustomReflectable {
+    private let region, accessKey, secretKey: String
+    private let sessionToken: String?
+
+    package init(region: String, accessKey: String, secretKey: String, sessionToken: String? = nil)
+    {
+        (self.region, self.accessKey, self.secretKey, self.sessionToken) = (
+            region, accessKey, secretKey, sessionToken
+        )
+    }
+
+    /// Keeps interpolation and `dump` from printing the keys.
+    package var customMirror: Mirror { Mirror(self, children: [:]) }
+
+    /// Returns the request's path with its query, and all its headers but `Host` and the length.
+    func sign(_ request: S3Request, for url: BucketURL, at unixSeconds: Int) -> (
+        target: String, headers: [(name: String, value: String)]
+    ) {
+        let time = Self.timestamp(unixSeconds)
+        let key = request.key.split(separator: "/" as Character, omittingEmptySubsequences: false)
+            .map { Self.escaped(String($0)) }
+        let path =
+            request.key.isEmpty && !url.path.isEmpty
+            ? url.path : url.path + "/" + key.joined(separator: "/")
+        let query = request.query.sorted { $0.key < $1.key }.map { "\($0)=\(Self.escaped($1))" }
+            .joined(separator: "&")
+        let content = Self.hex(HashFunction.sha256.digest(request.body))
+
+        var all = request.headers
+        (all["host"], all["x-amz-date"]) = (url.host, time)
+        (all["x-amz-content-sha256"], all["x-amz-security-token"]) = (content, sessionToken)
+        let headers = all.sorted { $0.key < $1.key }.map { (name: $0, value: $1) }
+        let names = headers.map(\.name).joined(separator: ";")
+        let canonical = [
+            request.method, path, query, headers.map { "\($0):\($1)\n" }.joined(), names, content,
+        ]
+        let digest = Self.hex(
+            HashFunction.sha256.digest(Array(canonical.joined(separator: "\n").utf8)))
+
+        let steps = [String(time.prefix(8)), region, "s3", "aws4_request"]
+        let scope = steps.joined(separator: "/")
+        let signature = (steps + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(digest)"]).reduce(
+            Array("AWS4\(secretKey)".utf8)
+        ) {
+            HashFunction.sha256.code(for: Array($1.utf8), key: $0)
+        }
+        let authorization =
+            "AWS4-HMAC-SHA256 Credential=\(accessKey)/\(scope), SignedHeaders=\(names), "
+            + "Signature=\(Self.hex(signature))"
+        return (
+            query.isEmpty ? path : "\(path)?\(query)",
+            headers.filter { $0.name != "host" } + [("authorization", authorization)]
+        )
+    }
+
+    private static func hex(_ bytes: [UInt8]) -> String {
+        let digits = Array("0123456789abcdef".utf8)
+        return String(
+            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+    }
+
+    private static func escaped(_ text: String) -> String {
+        text.utf8.reduce(into: "") { result, byte in
+            let isPlain = byte < 0x80 && isalnum(CInt(byte)) != 0 || "-._~".utf8.contains(byte)
+            result += isPlain ? String(UnicodeScalar(byte)) : "%" + hex([byte]).uppercased()
+        }
+    }
+
+    private static func timestamp(_ unixSeconds: Int) -> String {
+        var (time, parts) = unsafe (unixSeconds, tm())
+        unsafe gmtime_r(&time, &parts)
+        var text = [UInt8](repeating: 0, count: 32)
+        let count = unsafe strftime(&text, text.count, "%Y%m%dT%H%M%SZ", &parts)
+        return String(decoding: text[..<count], as: UTF8.self)
+    }
+}

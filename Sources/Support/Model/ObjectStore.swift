@@ -1,0 +1,56 @@
+/// The bucket that holds the bases of tiered volumes, as a volume server uses it.
+///
+/// There is no way to delete, because a cluster that was started from copied disks shares the
+/// original's objects. Calls block, retry by themselves, and may come from several threads.
+package protocol ObjectStore: Sendable {
+    var isConfigured: Bool { get }
+    var traffic: ObjectTraffic { get }
+    func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError)
+    /// Fills `buffer`, which must not be empty, with unverified bytes.
+    func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
+        throws(ObjectError)
+    /// Passes the objects whose keys begin with `prefix` to `body`.
+    func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError)
+    /// Makes all present and future calls fail, for a shutdown.
+    func close()
+}
+
+package struct ListedObject: Sendable, Equatable {
+    package let key: String
+    package let size: UInt64
+    /// Whether the object's storage class needs a restore before it can be read.
+    package let isArchived: Bool
+
+    package init(key: String, size: UInt64, isArchived: Bool = false) {
+        (self.key, self.size, self.isArchived) = (key, size, isArchived)
+    }
+}
+
+/// The totals of an ``ObjectStore`` since its process started.
+package struct ObjectTraffic: Sendable {
+    package var requests: UInt64 = 0, failures: UInt64 = 0
+    package var uploadedBytes: UInt64 = 0, downloadedBytes: UInt64 = 0
+
+    package init() {}
+}
+
+/// Why a call of an ``ObjectStore`` has failed; the text never contains a credential.
+package struct ObjectError: Error, Sendable, Equatable, CustomStringConvertible {
+    package enum Kind: Sendable {
+        /// The store says that the object does not exist, or is shorter.
+        case missing
+        /// Another attempt would get the same answer.
+        case refused
+        case unavailable
+    }
+
+    package static let unconfigured = ObjectError(
+        .refused, "no object store is set: add [tier] to security.toml")
+
+    package let kind: Kind
+    package let description: String
+
+    package init(_ kind: Kind, _ description: String) {
+        (self.kind, self.description) = (kind, description)
+    }
+}

@@ -1,0 +1,100 @@
+import Model
+
+/// An object store in memory, whose faults a run turns on for a while.
+final class SimulatedBucket {
+    enum Fault: CaseIterable {
+        case outage, flakiness, changedReads, hiddenObjects, droppedUploads, changedUploads
+    }
+
+    var objects: [String: [UInt8]] = [:]
+    var faults: [Fault: Ticks] = [:]
+    /// What was first uploaded under each key, which a versioned bucket can restore.
+    var uploads: [String: [UInt8]] = [:]
+    var downloadedBytes = 0
+
+    var folders: [ObjectFolder] {
+        Set(objects.keys.compactMap { ObjectFolder.parse($0)?.folder }).sorted {
+            $0.prefix < $1.prefix
+        }
+    }
+
+    func keys(in folder: ObjectFolder) -> [String] {
+        objects.keys.filter { $0.hasPrefix(folder.prefix) }.sorted()
+    }
+
+    /// Returns a range of a base, or `nil` if one of its objects is gone.
+    func bytes(_ range: Range<UInt64>, of encoding: Encoding, in id: VolumeID) -> [UInt8]? {
+        let (folder, size) = (
+            ObjectFolder(volume: id, encoding: encoding.id), UInt64(encoding.pageSize)
+        )
+        var bytes: [UInt8] = []
+        for part in range.lowerBound / size...(range.upperBound - 1) / size {
+            let (key, wanted) = (
+                folder.key(ofPart: part), range.clamped(to: encoding.range(ofPart: part))
+            )
+            guard let object = objects[key] else { return nil }
+            bytes += object.dropFirst(Int(wanted.lowerBound % size)).prefix(wanted.count)
+        }
+        return bytes
+    }
+}
+
+/// One server's client of the bucket.
+struct BucketClient: ObjectStore {
+    let server: Server
+
+    private var world: World { server.world }
+    var isConfigured: Bool { true }
+    var traffic: ObjectTraffic { ObjectTraffic() }
+
+    func close() {}
+
+    private func has(_ fault: SimulatedBucket.Fault, _ bucket: SimulatedBucket) -> Bool {
+        guard bucket.faults[fault] ?? 0 > world.now else { return false }
+        world.coverage.count("store: \(fault)")
+        return true
+    }
+
+    private func reach() throws(ObjectError) -> SimulatedBucket {
+        guard server.isAlive, let bucket = world.tier?.bucket(of: server.machine),
+            !has(.outage, bucket),
+            !has(.flakiness, bucket) || world.chance(80)
+        else { throw ObjectError(.unavailable, "no answer") }
+        return bucket
+    }
+
+    func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError) {
+        let bucket = try reach()
+        if bucket.objects[key] != nil, bucket.uploads[key] != bytes {
+            world.fail(20, "\(server.name) replaces \(key)")
+        }
+        if has(.droppedUploads, bucket), world.chance(50) { return }
+        (bucket.objects[key], bucket.uploads[key]) = (bytes, bytes)
+        if has(.changedUploads, bucket) {
+            bucket.objects[key]?[world.pick(0...bytes.count - 1)] ^= 4
+        }
+        _ = try reach()
+    }
+
+    func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
+        throws(ObjectError)
+    {
+        let bucket = try reach()
+        guard let object = bucket.objects[key], !has(.hiddenObjects, bucket),
+            Int(offset) + buffer.count <= object.count
+        else {
+            throw ObjectError(.missing, "no such key")
+        }
+        unsafe buffer.copyBytes(from: object.dropFirst(Int(offset)).prefix(buffer.count))
+        bucket.downloadedBytes += buffer.count
+        if has(.changedReads, bucket) { unsafe buffer[world.pick(0...buffer.count - 1)] ^= 4 }
+    }
+
+    func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError) {
+        let bucket = try reach()
+        guard !has(.hiddenObjects, bucket) else { return }
+        for (key, bytes) in bucket.objects where key.hasPrefix(prefix) {
+            body(ListedObject(key: key, size: UInt64(bytes.count)))
+        }
+    }
+}

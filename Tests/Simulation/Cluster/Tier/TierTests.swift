@@ -1,0 +1,199 @@
+import Allocation
+import Model
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Needles
+
+/// Sequences in which the tier could lose a file or waste money, and the planted bugs that each catches.
+@Suite(.serialized) struct TierTests {
+    /// Runs a script on a volume with a replica on each of the first `copies` servers, and reads it at the end.
+    private func play(
+        servers: Int = 3, copies: Int = 2, catching plants: [Plant] = [],
+        sourceLocation: SourceLocation = #_sourceLocation,
+        _ script: @escaping @Sendable (World, TierOperator, VolumeID) throws -> Void
+    ) {
+        World.play(
+            racks: [servers], seeds: 1...1, repairDelay: .seconds(10), hasErasure: true,
+            catching: plants, sourceLocation: sourceLocation
+        ) { world in
+            let tier = TierOperator(world)
+            world.tier = tier
+            let id = try world.makeVolume(UInt8(copies - 1), on: Array(0..<copies))
+            try script(world, tier, id)
+            (tier.bucket.faults, tier.misdirected) = ([:], nil)
+            try world.waitForOrder(id)
+            world.readBases(of: id)
+            try world.run(for: millisecond)
+            try world.expect(
+                !world.servers(with: id).contains { $0.contents(id)?.contains(.damaged) != false },
+                "every file")
+        }
+    }
+
+    @Test func tiersHold() {
+        let outcome = ClusterSimulationTests.runChosen(count: 10, .tiered).1
+        #expect(outcome.failures.map(\.seed) == [])
+        if outcome.coverage.counts["seeds"] ?? 0 >= 10 {
+            #expect(outcome.coverage.counts["pruned folders"] ?? 0 > 0)
+        }
+    }
+
+    @Test func changesDuringAnUploadAreKept() {
+        play(catching: [.tombstone, .fingerprint]) { world, tier, id in
+            try world.begin(.tier, for: id, holding: \.findsObjects)
+            try world.put(0, in: id, on: 0)
+            try world.delete(1, in: id, on: 1)
+            world.release()
+            try world.waitForOrder(id)
+            try world.expect(world.shards.basesInUse(of: id).count == 2, "two thin replicas")
+        }
+    }
+
+    @Test(arguments: [SimulatedBucket.Fault.outage, .changedUploads, .changedReads, .hiddenObjects])
+    func aFaultyStoreGetsNoVolume(_ fault: SimulatedBucket.Fault) {
+        play { world, tier, id in
+            tier.bucket.faults[fault] = .max
+            try world.expect(world.perform(.tier, for: id).state == .failed, "a failure")
+            try world.expect(world.shards.basesInUse(of: id).isEmpty, "full replicas")
+        }
+    }
+
+    @Test func everyMemberMustFindTheObjects() {
+        play(catching: [.allMembersFind]) { world, tier, id in
+            tier.misdirected = (1, .max)
+            try world.perform(.tier, for: id)
+            try world.expect(world.shards.basesInUse(of: id).isEmpty, "full replicas")
+        }
+    }
+
+    @Test func noVolumeMovesToAServerWithAnotherBucket() {
+        play(servers: 2, copies: 1) { world, tier, id in
+            try world.complete(.tier, for: id)
+            tier.misdirected = (1, .max)
+            try world.expect(
+                world.perform(.move(from: nil, to: nil), for: id).state == .failed, "a failure")
+            try world.waitForOrder(id, on: [0])
+        }
+    }
+
+    @Test(arguments: [0, 1]) func theReplicaThatReadsItsObjectsStays(_ reader: Int) {
+        play(servers: 2) { world, tier, id in
+            try world.complete(.tier, for: id)
+            tier.misdirected = (1 - reader, .max)
+            try world.perform(.verifyShards, for: id)
+            try world.run(for: 2 * second)
+            let removal = try? world.perform(
+                .remove(world.key(reader), .proof, isTool: true), for: id)
+            try world.expect(removal?.state != .done, "a refusal")
+            try world.complete(.setReplication(.single), for: id)
+            try world.waitForOrder(id, on: [reader])
+        }
+    }
+
+    @Test func aRepeatedRequestReplacesNoObject() {
+        play(copies: 1) { world, tier, id in
+            try world.begin(.tier, for: id, holding: \.findsObjects)
+            try world.put(0, in: id, on: 0)
+            for (operation, permit) in world.machines[0].shardOperations {
+                world.machines[0].server?.handle(operation, permit) { _ in }
+            }
+            try world.run(for: second)
+            world.release()
+        }
+    }
+
+    @Test func anInterruptedUploadCanBePruned() {
+        play(catching: [.pendingObjects]) { world, tier, id in
+            try world.begin(.tier, for: id, holding: \.findsObjects)
+            try world.expect(!tier.bucket.objects.isEmpty, "objects")
+            world.elect(after: millisecond)
+            world.release()
+            try world.run(for: 10 * second)
+            tier.prune()
+            try world.expect(tier.bucket.objects.isEmpty, "an empty bucket")
+        }
+    }
+
+    @Test func retiredObjectsStayWhileThePresentOnesAreMissing() {
+        play(catching: [.objectStatus]) { world, tier, id in
+            for request in [JobRequest.tier, .decode(force: false), .tier] {
+                try world.complete(request, for: id)
+            }
+            tier.bucket.faults[.hiddenObjects] = .max
+            try world.perform(.verifyShards, for: id)
+            try world.run(for: 2 * second)
+            tier.prune()
+            try world.expect(
+                tier.bucket.folders.count == 2 && world.health(of: id)?.has(.objectsLost) == true,
+                "both folders, and an issue")
+        }
+    }
+
+    @Test func aForcedDecodeGivesUpNothingDuringAnOutage() {
+        play(catching: [.storeOutage]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            tier.bucket.faults[.outage] = .max
+            try world.perform(.decode(force: true), for: id)
+        }
+    }
+
+    @Test func aDecodeCopiesNoChangedRecord() {
+        play(copies: 1, catching: [.changedRecord]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            tier.bucket.objects = tier.bucket.objects.mapValues { $0.map { $0 ^ 1 } }
+            try world.perform(.decode(force: false), for: id)
+            tier.bucket.objects = tier.bucket.uploads
+            world.shards.noteFault()
+        }
+    }
+
+    @Test func newMastersPruneNothing() {
+        play(catching: [.unlistedObjects]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            for machine in world.machines { machine.stop() }
+            world.recoverMasters(from: MasterState())
+            try world.run(for: 10 * second)
+            tier.prune()
+            for machine in world.machines { machine.start() }
+        }
+    }
+
+    /// The cluster first plays a clone that decodes the volume, and then the original again.
+    @Test func aCloneLeavesTheObjectsOfItsOriginal() {
+        play(servers: 1, copies: 1, catching: [.onlyPruneDeletes]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            world.machines[0].takeBackup()
+            try world.complete(.decode(force: false), for: id)
+            try world.expect(
+                OperatorFaults(world: world).restoreWithCatalog(world.machines[0], second),
+                "the original")
+            try world.run(for: 10 * second)
+        }
+    }
+
+    @Test func aVacuumDownloadsNothing() {
+        play(catching: [.tieredVacuum]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            let before = tier.bucket.downloadedBytes
+            for key in 1..<History.keyCount { try world.delete(key, in: id, on: 0) }
+            try world.complete(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            try world.expect(tier.bucket.downloadedBytes == before, "no download")
+        }
+    }
+
+    @Test func aVolumeThatWasTieredFromShardsLetsAServerGo() {
+        play { world, tier, id in
+            try world.complete(.encode(ShardRatio(data: 2, parity: 1), force: false), for: id)
+            try world.complete(.tier, for: id)
+            try world.expect(world.shards[id].files.isEmpty, "no shards")
+            world.drain([world.machines[2]])
+            try world.waitForOrder(id, on: [0, 1])
+        }
+    }
+}
+
+extension ShardOperation {
+    var findsObjects: Bool { if case .findObjects = self { true } else { false } }
+}

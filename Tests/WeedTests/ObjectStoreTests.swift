@@ -1,0 +1,79 @@
+import Model
+import Security
+import Testing
+
+@testable import Program
+@testable import S3
+
+/// The settings of the tier, and what its client sends and understands.
+///
+/// `Tests/System/tier.py` uses real stores.
+@Suite struct ObjectStoreTests {
+    private static let complete =
+        "[tier]\nurl = \"http://h/b\"\naccess_key = \"a\"\nsecret_key = \"hidden\"\n"
+
+    @Test(arguments: [
+        ("URL", "http://a:hidden@h/b"), ("URL", "s3://hidden"), ("URL", "http://h/b/hidden"),
+        ("URL", "http://h:99999/b"),
+        ("SECRET_KEY", "hidden too"), ("SESSION_TOKEN", "hidden\r\nHost: other"), ("CA", "ca.pem"),
+    ]) func anErrorNamesTheSettingButNotItsValue(_ name: String, _ value: String) throws {
+        let settings = try SecuritySettings(
+            text: Self.complete, path: "s.toml", environment: ["WEED_TIER_\(name)": value])
+        let error = try #require(throws: SecurityError.self) { try TierSettings.read(settings) }
+        #expect("\(error)".uppercased().contains(name) && !"\(error)".contains("hidden"))
+    }
+
+    @Test func keysComeOnlyFromTheSettings() throws {
+        let foreign = ["AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"]
+        func read(_ text: String) throws -> S3Settings? {
+            try TierSettings.read(
+                SecuritySettings(text: text, path: "s.toml", environment: foreign))
+        }
+        #expect(try read("") == nil)
+        #expect(throws: SecurityError.self) { try read("[tier]\nurl = \"http://h/b\"") }
+        let settings = try #require(try read(Self.complete))
+        #expect(!"\(settings)".contains("hidden"))
+    }
+
+    /// The keys, requests and signatures are the examples in Amazon's documentation of Signature Version 4.
+    @Test func signaturesMatchThePublishedExamples() throws {
+        let url = try #require(BucketURL("https://examplebucket.s3.amazonaws.com:443/"))
+        let signer = Signer(
+            region: "us-east-1", accessKey: "AKIAIOSFODNN7EXAMPLE",
+            secretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY")
+        for (request, signature) in [
+            (
+                S3Request(method: "GET", key: "test.txt", headers: ["range": "bytes=0-9"]),
+                "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"
+            ),
+            (
+                S3Request(method: "GET", query: ["max-keys": "2", "prefix": "J"]),
+                "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"
+            ),
+        ] {
+            #expect(
+                signer.sign(request, for: url, at: 1_369_353_600).headers.last?.value.hasSuffix(
+                    signature) == true)
+        }
+    }
+
+    @Test func onlyAWholeListingIsAccepted() throws {
+        let text =
+            "<ListBucketResult><Contents><Key>a&amp;b</Key><Size>7</Size></Contents><IsTruncated>true</IsTruncated>"
+            + "<NextContinuationToken>x&#43;&#x3d;</NextContinuationToken></ListBucketResult>"
+        let page = try #require(ListingPage(Array(text.utf8)))
+        #expect(
+            page.objects.map { "\($0.key) \($0.size)" } == ["a&b 7"] && page.continuation == "x+=")
+        #expect((0..<text.count).allSatisfy { ListingPage(Array(text.utf8.prefix($0))) == nil })
+        #expect(ListingPage(Array(text.replacing("Next", with: "").utf8)) == nil)
+    }
+
+    @Test(arguments: ["NoSuchKey", "NoSuchBucket", ""]) func onlyNoSuchKeyMeansAMissingObject(
+        _ code: String
+    ) throws {
+        let body = Array("<Error><Code>\(code)</Code><Message>hidden</Message></Error>".utf8)
+        let error = ObjectError(
+            status: 404, body: body, from: try #require(BucketURL("http://h/b")))
+        #expect((error.kind == .missing) == (code == "NoSuchKey") && !"\(error)".contains("hidden"))
+    }
+}
