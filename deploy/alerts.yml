@@ -138,6 +138,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not reload its security settings or certificates"
           action: "The previous ones still apply, and a restart may fail. The server's log gives the reason."
+      - alert: WeedTierFailing
+        expr: rate(weed_tier_failures_total[5m]) > 0.1 * rate(weed_tier_requests_total[5m])
+        for: 10m
+        annotations:
+          summary: "More than a tenth of the requests of {{ $labels.instance }} to the object store fail"
+          action: "`weed status` and `weed volume jobs` quote the store's answer. Check the store, and [tier] in security.toml."
       - alert: WeedMirrorBehind
         expr: max by (job) (weed_mirror_behind) == 1
         for: 5m

@@ -230,6 +230,16 @@ tests:
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 1m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 3m, exp_samples: []}
+  - name: the object store refuses one server, and throttles another now and then
+    interval: 1m
+    input_series:
+      - {series: 'weed_tier_requests_total{instance="a"}', values: 0+6x20}
+      - {series: 'weed_tier_failures_total{instance="a"}', values: 0+6x20}
+      - {series: 'weed_tier_requests_total{instance="b"}', values: 0+600x20}
+      - {series: 'weed_tier_failures_total{instance="b"}', values: 0+6x20}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedTierFailing", alertstate="firing"})', eval_time: 9m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedTierFailing", alertstate="firing"})', eval_time: 12m, exp_samples: [{value: 1}]}
   - name: the standby stays behind, also across an election
     interval: 1m
     input_series:

@@ -102,6 +102,8 @@ def check_api(scratch):
     for wrong, reason in [("volume.replica=4", "replica"), ("master.replicas=2", "replicas"), ("volume.replicas=1", "needs 2 volume")]:
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True, text=True)
         assert done.returncode != 0 and reason in done.stderr, f"{wrong}: {done.stderr}"
+    tiered = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", "tier.secretName=bucket-keys"))
+    assert [one["metadata"]["name"] for one in tiered if "bucket-keys" in str(one)] == ["weed-volume"], "other pods get the bucket's keys"
     manifest = deploy.EXAMPLES / "kubernetes.yaml"
     assert run(ROOT / "tools/dev/generate-manifest") == manifest.read_text(), "run tools/dev/generate-manifest"
 

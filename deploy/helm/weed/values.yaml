@@ -129,6 +129,11 @@ backup:
   podLabels: {}
   podAnnotations: {}
 
+tier:
+  # A Secret with WEED_TIER_URL, WEED_TIER_REGION, WEED_TIER_ACCESS_KEY and WEED_TIER_SECRET_KEY; see docs/operations/tier.md. Only the
+  # volume servers get it, and they read it when they start.
+  secretName: ""
+
 mirror:
   # The masters of the other site, as host:port with commas. If set, a Deployment runs `weed mirror run`, which must reach all servers of
   # both sites. Run `weed mirror follow` once; see docs/operations/mirror.md.

@@ -114,6 +114,10 @@ spec:
             {{- range $index, $disk := $disks }}
             - {name: {{ quote $disk.name }}, mountPath: {{ index $paths $index }}}
             {{- end }}
+          {{- if and (not $isMaster) $.Values.tier.secretName }}
+          envFrom:
+            - secretRef: {name: {{ quote $.Values.tier.secretName }}}
+          {{- end }}
           env:
             {{- include "weed.environment" $ | nindent 12 }}
             {{- if and (not $isMaster) (ne $.Values.spread.nodes "required") }}
