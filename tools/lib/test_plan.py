@@ -154,7 +154,10 @@ def full() -> list[Step]:
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, is_serial=True)}, targets=every_target),
-        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {"shell": "Tests/System/shell.py --only encoded,tiered"}, Lane.SIDE),
+        *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
+            "shell": "Tests/System/shell.py --only encoded,tiered",
+            "tier": "Tests/System/tier.py --only manual,stored,changed",
+        }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
@@ -198,7 +201,7 @@ def system() -> list[Step]:
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
-               "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk"]
+               "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
@@ -211,7 +214,8 @@ def system() -> list[Step]:
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
-        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-mirror",), Lane.BACKGROUND),
+        Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-tier",), Lane.BACKGROUND),
         Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
