@@ -80,7 +80,8 @@ def folders(site):
 def filled(files, replication="000", large=0):
     """Returns a new volume with small files, and perhaps a large one."""
     (volume,) = files.cluster.grow("pics", "-count=1", f"-replication={replication}")
-    files.fill(volume, 30)
+    # The load replaces every tenth file, and the large one must not be among them.
+    files.fill(volume, 31)
     files.delete_some(0.1)
     files.fill(volume, min(large, 1), large)
     return volume
