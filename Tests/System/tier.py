@@ -165,6 +165,7 @@ def rescue(lab, files):
     (a.servers[0].directory / f"pics_{volume}.dat").write_bytes(b"".join(lab.objects().values()))
     os.kill(a.servers[0].pid, signal.SIGHUP)
     a.wait("the replica", lambda: a.run("volume accept", f"-node={a.servers[0].address}", volume))
+    a.wait("its activation", lambda: [replica["state"] for replica in a.row(volume)["replicas"] if replica["role"] == "member"] == ["single"])
     files.change(files.live()[0], b"writable again")
     files.read_all()
 
