@@ -20,6 +20,7 @@ final class BlockingCall: ResponseReceiver, Sendable {
     private let limit: Int
     private let received = Mutex<Response?>(nil)
     private let result = Mutex<Result<Response, ClientError>?>(nil)
+    private let call = Mutex<OnLoop<ClientCall>?>(nil)
     private let finished = Semaphore()
 
     init(to address: String, responseLimit: Int) {
@@ -35,21 +36,16 @@ final class BlockingCall: ResponseReceiver, Sendable {
             var request = ClientRequest(
                 address: address, head: head, body: body.isEmpty ? .none : .source(Pieces(body)))
             request.timeout = timeout
-            cancelWhenOver(client.open(request, on: loop, receiver: self), on: loop)
+            let opened = OnLoop(client.open(request, on: loop, receiver: self), on: loop)
+            call.withLock { $0 = opened }
         }
-        // The timer outlives the exchange, and must not keep its body.
-        defer { result.withLock { $0 = .failure(.cancelled(address)) } }
+        // The loop runs this after it has opened the call. Cancelling a finished call does nothing.
+        defer { loop.execute { [self] in call.withLock { $0.take() }?.here.cancel() } }
         while true {
             _ = finished.wait(.milliseconds(200))
-            if let result = result.withLock({ $0 }) { return try result.get() }
+            if let result = result.withLock({ $0.take() }) { return try result.get() }
             if isCancelled() { throw .cancelled(address) }
         }
-    }
-
-    /// Polls, because the call must not leave its loop.
-    private func cancelWhenOver(_ call: ClientCall, on loop: Loop) {
-        guard result.withLock({ $0 == nil }) else { return call.cancel() }
-        loop.after(.milliseconds(200)) { self.cancelWhenOver(call, on: loop) }
     }
 
     func begin(_ head: ResponseHead) {

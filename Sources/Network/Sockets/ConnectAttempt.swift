@@ -52,16 +52,9 @@ extension Loop {
         _ work: @escaping (Value) -> Void
     ) -> @Sendable (Value) -> Void {
         preconditionCurrent()
-        let box = LoopBox(work)
-        return { value in self.execute { box.value(value) } }
+        let work = OnLoop(work, on: self)
+        return { value in work.run { $0(value) } }
     }
-}
-
-/// Lets a non-`Sendable` value pass through other threads on the way back to its loop.
-private struct LoopBox<Value>: @unchecked Sendable {
-    // `@unchecked`: the value is used only on the loop that created it.
-    let value: Value
-    init(_ value: Value) { self.value = value }
 }
 
 /// An outgoing connection attempt that races the addresses of a host, confined to its loop.

@@ -11,13 +11,13 @@ internal import Synchronization
 public final class Listener: Sendable {
     /// The bound port.
     public let port: Int
-    private let state: LoopConfined<[Acceptor]>
+    private let state: OnLoop<[Acceptor]>
     private let loops: Loops
 
     private init(port: Int, loops: Loops, accepting: [Acceptor]) {
         self.port = port
         self.loops = loops
-        state = LoopConfined(accepting)
+        state = OnLoop(accepting, on: loops.all[0])
     }
 
     /// Binds `host:port` (port 0 picks a free one) and accepts until ``close()``.
@@ -47,7 +47,7 @@ public final class Listener: Sendable {
             port: Int(PeerName(localOf: sockets[0]).port), loops: loops, accepting: accepting)
         let loop = loops.all[0]
         loop.execute { [state = listener.state] in
-            for socket in state.value { socket.begin(on: loop) }
+            for socket in state.here { socket.begin(on: loop) }
         }
         return listener
     }
@@ -59,7 +59,7 @@ public final class Listener: Sendable {
     public func close() async {
         await withCheckedContinuation { continuation in
             loops.all[0].execute { [state, loops] in
-                for socket in state.value { socket.end() }
+                for socket in state.here { socket.end() }
                 // Each loop runs its queue in order, so the latch fires only after every accepted
                 // connection has been set up.
                 let last = CountdownLatch(count: loops.all.count) { continuation.resume() }
@@ -67,13 +67,6 @@ public final class Listener: Sendable {
             }
         }
     }
-}
-
-/// A value that is accessed on only one loop.
-private struct LoopConfined<Value>: @unchecked Sendable {
-    // `@unchecked`: only the listener's loop accesses the value.
-    let value: Value
-    init(_ value: Value) { self.value = value }
 }
 
 /// A countdown latch that runs a callback after `count` calls of `leave()`.

@@ -1,4 +1,4 @@
-internal import Sockets
+package import Sockets
 public import WireMessages
 
 /// Makes calls to one server.

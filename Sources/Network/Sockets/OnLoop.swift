@@ -1,9 +1,7 @@
-package import Sockets
-
 /// A sendable handle to a value that is confined to an event loop.
 package struct OnLoop<Value>: @unchecked Sendable {
     // `@unchecked`: the value is accessed only on the loop's thread.
-    let loop: Loop
+    package let loop: Loop
     private let value: Value
 
     package init(_ value: Value, on loop: Loop) {
@@ -12,7 +10,7 @@ package struct OnLoop<Value>: @unchecked Sendable {
     }
 
     /// The value; traps unless accessed on the loop.
-    var here: Value {
+    package var here: Value {
         loop.preconditionCurrent()
         return value
     }
