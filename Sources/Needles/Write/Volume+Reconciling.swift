@@ -71,9 +71,12 @@ extension Volume {
                 replaced.append(copy.ifState)
             }
             if !changes.isEmpty { _ = try self.commitReconciled(changes[...], areRepairs: true) }
-            for old in replaced where old.appendTime > 0 {
-                guard let new = try? self.keyState(old.key) else { continue }
-                self.originalTimes.note(new, from: self.originalTimes.time(of: old))
+            for (old, change) in zip(replaced, changes) {
+                var time = self.originalTimes.time(of: old)
+                // The damage may have destroyed the record's own time.
+                if time == 0, case .write(_, _, _, let sourceTime) = change { time = sourceTime }
+                guard time > 0, let new = try? self.keyState(old.key) else { continue }
+                self.originalTimes.note(new, from: time)
             }
             return changes.count
         }

@@ -146,6 +146,22 @@ import Testing
         #expect(volume.damagedKeys == [1])
     }
 
+    @Test func aRepairedFileWithoutATimeRanksByThatOfItsSource() throws {
+        let bench = Bench()
+        var volume = try bench.createReplicated()
+        for key in NeedleKey(1)...2 { try volume.put(key, NeedleContent(seed: key)) }
+        try volume.reconcile([.lost(1, fingerprint: 11)])
+        volume.close()
+        volume = try bench.open().volume
+        defer { volume.close() }
+        let lost = try #require(try volume.keyState(1))
+        volume.originalTimes.note(lost, from: 0)
+        let copy = ReconciledChange.write(
+            1, cookie: 0xc0ffee, content: NeedleContent(seed: 1), appendTime: 77)
+        #expect(try volume.replaceDamaged([(copy, lost)]) == 1)
+        #expect(try volume.keyState(1).map(volume.originalTimes.time) == 77)
+    }
+
     @Test func aDamagedRecordIsReplacedUnlessTheKeyChanged() throws {
         let bench = Bench()
         var volume = try bench.createReplicated()

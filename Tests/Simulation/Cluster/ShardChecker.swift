@@ -253,6 +253,11 @@ final class ShardChecker {
         guard basesInUse(of: id) == row.members.map({ _ in base }),
             row.encodings.listed == [.init(base, isReady: true)]
         else { return "its members and its row do not agree on one base" }
+        if base.kind == .objects,
+            world.tier?.bucket.bytes(0..<base.baseSize, of: base, in: id) == nil
+        {
+            return "it has lost objects"
+        }
         // A server uses only one of the copies that an operator has put into its directories.
         let used = files.filter { file in
             file.machine.server?.shards?.directory(of: file.id).map {

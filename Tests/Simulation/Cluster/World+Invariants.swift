@@ -239,6 +239,17 @@ extension World {
                 && !history.keys[key].current.contains { $0.hasEffect && $0.number != number }
                 && history.isPromised(key) && oracle.allows(content, key: key, in: history)
             guard isUnique || isLastIntact else { continue }
+            // The ledger judges a change that a restored disk has left only in an unfinished copy.
+            if row[directory] == .joining, history.lastRollback > oracle.operations[number].ended {
+                continue
+            }
+            // A forced decode has given the file up, and the store denied having it once more.
+            if let base = server.volumes[id]?.base, base.kind == .objects,
+                server.readings[id]?.places[key] != nil, row.encodings.retired.contains(base.id),
+                tier?.bucket.lastDenial ?? -1 >= verifiedAt, !isUnique
+            {
+                continue
+            }
             fail(3, "\(name) deletes volume \(id) with the last copy of file \(number), key \(key)")
         }
     }

@@ -35,6 +35,7 @@ extension World {
         leader?.lockHolder = nil
         let began = now
         while true {
+            tier?.endFaults()
             try run(for: min(2 * second + (now - began) / 8, 30 * second))
             if rules != nil, !drains.isEmpty {
                 // A blocked drain stays listed as a rule's obstacle until the leader plans again.

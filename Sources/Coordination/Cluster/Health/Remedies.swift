@@ -29,7 +29,10 @@ package struct Remedies<Map: ClusterMap> {
             let isCertain = set.members.allSatisfy {
                 $0.base?.kind != .objects || $0.status?.objectFault?.isLoss == true
             }
-            return isCertain ? [.decode(force: true)] : []
+            guard isCertain else { return [] }
+            // A stranded member's objects were pruned, and the missing members have the current ones.
+            return set.members.contains(where: set.row.isStranded)
+                ? withAllMembers(set, .decode(force: true)) : [.decode(force: true)]
         case .onlyStale: return newestReplica(of: set).map { [.accept($0.server.key)] } ?? []
         case .underReplicated: return completion(of: volume)
         case .inactive: return !set.hasSource && !set.missing.isEmpty ? [.accept(nil)] : []

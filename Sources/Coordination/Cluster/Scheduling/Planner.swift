@@ -126,7 +126,7 @@ final class Planner<Map: ClusterMap> {
         try requireCatalog(set)
         let staying = healthyMembers(set)
         guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
-            throw Obstacle(.refused, "no member of volume \(set.id) is connected")
+            throw Obstacle(.refused, "no usable replica of volume \(set.id) is connected")
         }
         // An encoded volume whose setting lacks servers gets another one, if that costs no member.
         let thin = ThinReplicaPlanner(planner: self, set: set)

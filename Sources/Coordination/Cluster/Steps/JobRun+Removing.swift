@@ -121,7 +121,7 @@ extension JobRun {
         }
     }
 
-    /// Verifies the shards of thin members, if a replica is to go that does not depend on them.
+    /// Verifies the bases of thin members, if a replica is to go that does not depend on them.
     private func verifyBases(
         of staying: [ObservedReplica], replacing directories: [DirectoryID], in set: ReplicaSet
     ) async throws(StepError) {
@@ -132,10 +132,9 @@ extension JobRun {
         for base in set.bases.map(\.encoding)
         where staying.contains(where: { $0.base?.id == base.id }) {
             // A replica that is not open appears as `nil`, and may not depend on this base either. One on the
-            // same objects may be the last whose server can read them.
-            let lacksReader = staying.allSatisfy { $0.status?.objectFault != nil }
+            // same objects may be the last whose server can read them, or have a local copy of a file in a lost one.
             let independent = directories.map(set.replica(in:)).filter {
-                $0?.base?.id != base.id || lacksReader && $0?.failsToReadObjects == false
+                $0?.base?.id != base.id || base.kind == .objects
             }
             guard !independent.isEmpty else { continue }
             // A replica on an abandoned base may block a repair, so it does not wait for a rebuild.

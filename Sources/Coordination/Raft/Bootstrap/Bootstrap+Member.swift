@@ -24,7 +24,7 @@ extension Bootstrap {
         {
             lines.append(
                 RepeatedLogLine(
-                    subject: "stranger", text: BootstrapMessages.rejectedHost(unknownPeer.host),
+                    subject: "unknown peer", text: BootstrapMessages.rejectedHost(unknownPeer.host),
                     severity: .error))
         }
         if let pendingReason = announcing.pendingReason {

@@ -126,7 +126,7 @@ extension Reconciler {
         for peer in peers {
             var open = Set(missing.keys)
             var fetcher = RecordFetcher(open.sorted(), from: peer, access)
-            while let outcomes = try? await fetcher.next() {
+            while let outcomes = await fetcher.nextReadable() {
                 var found: [FetchedRecord] = []
                 for (key, outcome) in outcomes {
                     if case .garbled = outcome { continue }

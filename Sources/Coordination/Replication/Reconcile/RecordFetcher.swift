@@ -52,6 +52,7 @@ struct RecordFetcher {
     private let peer: ReplicaPeer
     private var keys: ArraySlice<NeedleKey>
     private var partial: Partial?
+    private var batchSize = PeerRead.keyLimit
 
     init(_ keys: [NeedleKey], from peer: ReplicaPeer, _ access: ReplicaAccess) {
         self.keys = keys[...]
@@ -62,7 +63,7 @@ struct RecordFetcher {
     /// Returns the next batch in the order of `keys`, possibly empty, or `nil` at the end.
     mutating func next() async throws(StepError) -> [(key: NeedleKey, outcome: Outcome)]? {
         guard !keys.isEmpty else { return nil }
-        let asked = Array(keys.prefix(partial == nil ? PeerRead.keyLimit : 1))
+        let asked = Array(keys.prefix(partial == nil ? batchSize : 1))
         let query = PeerRead.Query.records(asked, offset: partial?.received ?? 0)
         let pieces = try await access.read(query, from: peer).pieces
         guard !pieces.isEmpty, asked.starts(with: pieces.map(\.key)) else {
@@ -74,6 +75,18 @@ struct RecordFetcher {
         partial = rest
         keys = keys.dropFirst(outcomes.count)
         return outcomes
+    }
+
+    /// Like ``next()``, but leaves out the keys that the peer fails to read, and ends if it is unreachable.
+    ///
+    /// One file in a lost base fails a whole request, although the peer may have the last copies of the others.
+    mutating func nextReadable() async -> [(key: NeedleKey, outcome: Outcome)]? {
+        do { return try await next() } catch {
+            guard error.kind == .failed else { return nil }
+            if batchSize == 1 || keys.count == 1 { keys.removeFirst() }
+            (batchSize, partial) = (1, nil)
+            return []
+        }
     }
 
     /// Returns the records that the pieces complete, and the one that they leave unfinished; blocks.

@@ -9,7 +9,8 @@ package final class ObjectWriter: Sendable {
     private let partBytes: UInt32
     /// The number of parts that are in memory and under way at a time.
     private let lanes: Int
-    private let running = Mutex<Set<EncodingID>>([])
+    /// The uploads that this process has begun; a request from before a restart names another open id.
+    private let begun = Mutex<Set<EncodingID>>([])
 
     package init(partBytes: UInt32 = 16 << 20, lanes: Int = 4) {
         (self.partBytes, self.lanes) = (partBytes, lanes)
@@ -21,12 +22,11 @@ package final class ObjectWriter: Sendable {
     ) throws -> Encoding {
         let folder = ObjectFolder(volume: volume.id, encoding: pending.id)
         // A duplicate request could find a longer data file, and must not replace any part.
-        let duplicate = StepError(.stale, "\(folder.prefix) was written by an earlier request")
-        guard running.withLock({ $0.insert(pending.id).inserted }) else { throw duplicate }
-        defer { running.withLock { _ = $0.remove(pending.id) } }
-        var isUsed = false
-        try store.list(prefix: folder.prefix) { _ in isUsed = true }
-        if isUsed { throw duplicate }
+        guard begun.withLock({ $0.insert(pending.id).inserted }) else {
+            throw StepError(.stale, "\(folder.prefix) was written by an earlier request")
+        }
+        // A listing fails quickly on wrong settings, whereas an upload is retried for minutes.
+        try store.list(prefix: folder.prefix) { _ in }
 
         let snapshot = try volume.snapshotForBase(acceptsThin: true)
         var encoding = pending

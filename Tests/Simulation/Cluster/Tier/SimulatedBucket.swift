@@ -11,6 +11,8 @@ final class SimulatedBucket {
     /// What was first uploaded under each key, which a versioned bucket can restore.
     var uploads: [String: [UInt8]] = [:]
     var downloadedBytes = 0
+    /// When the store last denied having objects that it has.
+    var lastDenial: Ticks = -1
 
     var folders: [ObjectFolder] {
         Set(objects.keys.compactMap { ObjectFolder.parse($0)?.folder }).sorted {
@@ -52,6 +54,7 @@ struct BucketClient: ObjectStore {
     private func has(_ fault: SimulatedBucket.Fault, _ bucket: SimulatedBucket) -> Bool {
         guard bucket.faults[fault] ?? 0 > world.now else { return false }
         world.coverage.count("store: \(fault)")
+        if fault == .hiddenObjects { bucket.lastDenial = world.now }
         return true
     }
 

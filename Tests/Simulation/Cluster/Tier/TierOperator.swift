@@ -22,14 +22,9 @@ final class TierOperator: @unchecked Sendable {
     }
 
     func actRepeatedly() {
-        guard !world.isOver else { return }
-        if world.isFaulty {
-            act()
-        } else {
-            (bucket.faults, misdirected) = ([:], nil)
-            noticeLosses()
-        }
-        world.timeline.after(world.pick(100...(world.isFaulty ? 900 : 9000)) * millisecond) {
+        guard world.isFaulty else { return }
+        act()
+        world.timeline.after(world.pick(100...900) * millisecond) {
             self.actRepeatedly()
         }
     }
@@ -51,8 +46,11 @@ final class TierOperator: @unchecked Sendable {
         }
     }
 
+    /// Repairs the store, and verifies the volumes that have lost objects.
+    ///
     /// No scrub reads objects, so the operator verifies them instead of waiting for the daily listing.
-    private func noticeLosses() {
+    func endFaults() {
+        (bucket.faults, misdirected) = ([:], nil)
         for volume in world.machines.compactMap(\.server).flatMap(\.openVolumes)
         where volume.base.map({ world.shards.lost[$0.id] != nil }) == true {
             ObjectCheck(of: volume)?.run()

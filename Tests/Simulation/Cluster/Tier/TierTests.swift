@@ -92,10 +92,21 @@ import Testing
         }
     }
 
+    @Test func noReplicaIsDeletedWhileObjectsAreMissingUnnoticed() {
+        play(servers: 2) { world, tier, id in
+            try world.complete(.tier, for: id)
+            try world.run(for: 2 * second)
+            tier.bucket.faults[.hiddenObjects] = .max
+            try world.perform(.setReplication(.single), for: id)
+            try world.expect(world.holders(of: id) == [0, 1], "both replicas")
+        }
+    }
+
     @Test func aRepeatedRequestReplacesNoObject() {
         play(copies: 1) { world, tier, id in
             try world.begin(.tier, for: id, holding: \.findsObjects)
             try world.put(0, in: id, on: 0)
+            tier.bucket.faults[.hiddenObjects] = world.now + 500 * millisecond
             for (operation, permit) in world.machines[0].shardOperations {
                 world.machines[0].server?.handle(operation, permit) { _ in }
             }
@@ -160,16 +171,59 @@ import Testing
         }
     }
 
-    /// The cluster first plays a clone that decodes the volume, and then the original again.
-    @Test func aCloneLeavesTheObjectsOfItsOriginal() {
+    /// The cluster first plays a clone that decodes the volume, and then the source cluster again.
+    @Test func aCloneLeavesTheObjectsOfItsSource() {
         play(servers: 1, copies: 1, catching: [.onlyPruneDeletes]) { world, tier, id in
             try world.complete(.tier, for: id)
             world.machines[0].takeBackup()
             try world.complete(.decode(force: false), for: id)
             try world.expect(
                 OperatorFaults(world: world).restoreWithCatalog(world.machines[0], second),
-                "the original")
+                "the source cluster")
             try world.run(for: 10 * second)
+        }
+    }
+
+    @Test func statusLeadsOutOfASnapshotWhoseObjectsWerePruned() {
+        World.play(racks: [3], seeds: 1...1, repairDelay: .seconds(10), hasErasure: true) { world in
+            let tier = TierOperator(world)
+            world.tier = tier
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.complete(.tier, for: id)
+            world.machines[0].takeBackup()
+            for request in [JobRequest.decode(force: false), .tier] {
+                try world.complete(request, for: id)
+            }
+            try world.run(for: 2 * second)
+            tier.prune()
+            world.machines[1].wipe()
+            try world.restoreSnapshot(on: 0)
+            try world.settle()
+        }
+    }
+
+    @Test func aStaleReplicaWithLostObjectsStillSuppliesItsLocalFiles() {
+        World.play(racks: [2], seeds: 1...1, repairDelay: .seconds(900), hasErasure: true) {
+            world in
+            let tier = TierOperator(world)
+            world.tier = tier
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.complete(.tier, for: id)
+            try world.put(3, in: id, on: 0)
+            let file = world.contents(id, on: 0)?[3]
+            world.machines[1].stop()
+            try world.run(for: 2 * second)
+            for request in [
+                JobRequest.accept(nil), .setReplication(.single), .decode(force: false),
+                .setReplication(.single), .tier,
+            ] { try world.complete(request, for: id) }
+            for key in tier.bucket.objects.keys.sorted() { tier.lose(key) }
+            tier.endFaults()
+            try world.run(for: 2 * second)
+            try world.complete(.decode(force: true), for: id)
+            try world.expect(world.contents(id, on: 0)?[3] == .damaged, "a lost file")
+            world.machines[1].start()
+            try world.wait(for: "its repair") { world.contents(id, on: 0)?[3] == file }
         }
     }
 
