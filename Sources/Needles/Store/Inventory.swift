@@ -63,7 +63,7 @@ final class Inventory: Sendable {
         DirectoryRecord.parse((try? disk.readFile(path, limit: DirectoryRecord.textLimit)) ?? [])
     }
 
-    /// Returns an error message if `path` is, or is inside, a missing directory that was in use.
+    /// Returns an error message if `path` is, or is inside, a missing directory whose disk may be away.
     ///
     /// Call this before ``begin(_:ids:)``.
     func refusal(toCreate path: String) -> String? {
@@ -83,7 +83,7 @@ final class Inventory: Sendable {
                 + "\(record.volumes.map(\.id).listed()); mount its disk, or create it empty to start "
                 + "without them"
         }
-        return nil
+        return MountTable.refusal(toCreate: path)
     }
 
     /// Loads the known missing volumes at startup, and detects newly missing ones.
@@ -313,7 +313,7 @@ final class Inventory: Sendable {
 extension VolumeStore {
     /// Returns an error message if creating `path` would recreate a missing data directory.
     ///
-    /// Only a directory that was in use counts, because its disk may just not be mounted.
+    /// A directory counts if it was in use or lies below a bare mount point.
     package static func refusal(toCreate path: String, _ configuration: StoreConfiguration)
         -> String?
     {

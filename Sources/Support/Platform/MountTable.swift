@@ -1,0 +1,67 @@
+internal import Glibc
+
+/// The file systems that should be mounted, and those that are.
+///
+/// A directory that is created below a bare mount point looks like a first start, and its files
+/// disappear when the disk is mounted.
+package struct MountTable {
+    private let absent: [String]
+
+    /// Takes the texts of `/etc/fstab` and `/proc/self/mounts`.
+    init(wanted: String, mounted: String) {
+        let present = Set(Self.mountPoints(in: mounted) + ["/"])
+        absent = Self.mountPoints(in: wanted).filter { !present.contains($0) }.map(Self.resolved)
+            .filter { !present.contains($0) }
+    }
+
+    /// Returns an error message if `path` is missing, and belongs on a disk that is not mounted.
+    package static func refusal(toCreate path: String) -> String? {
+        func text(_ path: String) -> String? {
+            guard let file = unsafe fopen(path, "re") else { return nil }
+            defer { unsafe fclose(file) }
+            // Files in `/proc` report no size.
+            var bytes: [UInt8] = []
+            while let byte = UInt8(exactly: unsafe fgetc(file)) { bytes.append(byte) }
+            return String(decoding: bytes, as: UTF8.self)
+        }
+        guard !PosixDisk().exists(path), let wanted = text("/etc/fstab"),
+            let mounted = text("/proc/self/mounts"),
+            let point = MountTable(wanted: wanted, mounted: mounted).bareMountPoint(above: path)
+        else { return nil }
+        return
+            "\(path) is missing, and \(point) of /etc/fstab is not mounted: mount it, or create the directory to do without that disk"
+    }
+
+    func bareMountPoint(above path: String) -> String? {
+        let parts = PathText.components(Self.resolved(path))
+        return absent.first { parts.starts(with: PathText.components($0)) }
+    }
+
+    private static func mountPoints(in table: String) -> [String] {
+        table.split(separator: "\n").compactMap { line in
+            let fields = line.split { $0 == " " || $0 == "\t" }
+            guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"),
+                fields[2] != "swap"
+            else { return nil }
+            // The tables write a space as `\040`.
+            let pieces = fields[1].split(separator: "\\")
+            return pieces.dropFirst().reduce(String(pieces[0])) {
+                $0 + ($1.hasPrefix("040") ? " \($1.dropFirst(3))" : "\\\($1)")
+            }
+        }
+    }
+
+    /// Returns an absolute path, without links as far as it exists.
+    private static func resolved(_ path: String) -> String {
+        let parts = PathText.components(path)
+        for count in (0...parts.count).reversed() {
+            let start = (path.hasPrefix("/") ? "/" : "./") + parts[..<count].joined(separator: "/")
+            guard let found = unsafe realpath(start, nil) else { continue }
+            defer { unsafe free(found) }
+            return "/"
+                + (PathText.components(unsafe String(cString: found)) + parts[count...]).joined(
+                    separator: "/")
+        }
+        return path
+    }
+}
