@@ -93,7 +93,7 @@ def tokens(lab, _):
     for server in lab.servers:
         answer = lab.request(server.port, url + "&response-cache-control=public,max-age=5")
         check((answer.body, answer.headers["cache-control"]) == (b"0123456789", "private, max-age=5"), f"a read: {answer.headers}")
-        check(answer.headers.get("content-security-policy") == "script-src 'none'", "a stranger's file can run scripts")
+        check(answer.headers.get("content-security-policy") == "script-src 'none'; form-action 'none'", "a stored page can run scripts")
         plain = lab.request(server.port, f"/{fid}", Authorization="Bearer " + url.split("=")[1]).headers
         check(plain.get("cache-control") == "private" and "content-security-policy" in plain, f"a read without a query: {plain}")
     check(lab.request(lab.leader().port, "/dir/assign?maxBytes=").status == 406, "an empty limit gives an unlimited token")

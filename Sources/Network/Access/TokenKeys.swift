@@ -25,6 +25,8 @@ public struct TokenKeys: Sendable {
     /// The keys that tokens are verified against; the first is also the signing key.
     private let keys: [[UInt8]]
     private let lifetime: Int
+    /// The lifetime of tokens with ``UploadLimits``, if it differs.
+    package var uploadLifetime: Int?
     /// Whether requests without a valid token are refused.
     public let isRequired: Bool
     /// Whether a file's token stays the same for half of its lifetime, so that its URL can be cached.
@@ -102,6 +104,7 @@ public struct TokenKeys: Sendable {
             subject.utf8.count <= 64
         else { return nil }
         var claims = #"{"\#(claim)":"\#(subject)""#
+        let lifetime = claim == "fid" ? lifetime : uploadLifetime ?? lifetime
         let seconds = bearer == .server ? Self.serverLifetime : min(lifetime, Int(Int32.max))
         let step = isCacheable && bearer == .client ? max(1, seconds / 2) : 1
         if seconds > 0 { claims += #","exp":\#(Int(now) / step * step + seconds)"# }
@@ -217,7 +220,7 @@ public enum TokenError: Error, Sendable, Equatable, CustomStringConvertible {
         return switch self {
         case .missing:
             "no token: send the one from the master's /dir/assign or /dir/lookup?fileId= as "
-                + "Authorization: Bearer"
+                + "Authorization: Bearer; for a read, add &read=yes to the lookup"
         case .malformed: "the token is not a JSON Web Token"
         case .algorithm: "the token is not signed with HS256, HS384 or HS512"
         case .signature: "the token is signed with another key; writes and reads have their own"

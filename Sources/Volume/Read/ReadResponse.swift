@@ -125,9 +125,9 @@ struct ReadResponse: Sendable {
         if policy.takesPublicUploads { headers.add(scriptBan.header, scriptBan.value) }
     }
 
-    /// With public uploads, any file may be a stranger's, and a URL can have it served as a page.
+    /// With public uploads, any file may be untrusted, and a URL can have it served as a page.
     private static let scriptBan: (header: StaticString, value: String) = (
-        "Content-Security-Policy", "script-src 'none'"
+        "Content-Security-Policy", "script-src 'none'; form-action 'none'"
     )
 
     /// Keeps shared caches from storing this response, whatever the file's headers or the query say.

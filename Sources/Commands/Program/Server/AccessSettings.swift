@@ -57,6 +57,9 @@ final class AccessSettings: Sendable {
         policy.writeTokens = try Self.keys("jwt.signing", security, 10, replacing: old.writeTokens)
         policy.readTokens = try Self.keys(
             "jwt.signing.read", security, 60, replacing: old.readTokens)
+        // A proxy may pass a browser's upload on only when it has received all of it.
+        policy.writeTokens.uploadLifetime =
+            try security.integer("jwt.signing.expires_after_seconds") ?? 900
         policy.readTokens.isCacheable = try security.flag("jwt.signing.read.cacheable") ?? false
         // A server that forwards an upload relies on the next one to enforce the token's limits.
         policy.takesPublicUploads =

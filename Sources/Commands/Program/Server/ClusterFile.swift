@@ -56,7 +56,8 @@ struct ClusterFile: Sendable {
                 throw .state(
                     "\(directory) belongs to cluster \(found.topologyID), \(origin) to "
                         + "\(memory.topologyID): one server cannot be in both; check -dir, or "
-                        + "delete \(ClusterFile.name) in the directory that is to change its cluster"
+                        + "delete \(ClusterFile.name) in the directory that is to change its cluster, "
+                        + "but only if it holds no volumes, because the clusters use the same volume ids"
                 )
             }
             memory.topologyID = found.topologyID

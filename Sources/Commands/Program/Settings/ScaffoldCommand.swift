@@ -131,7 +131,8 @@ struct ScaffoldCommand: Previewable {
         key = ""
         # Further keys whose tokens are valid, during a rotation.
         accepted_keys = []
-        expires_after_seconds = 10
+        # Without this setting, tokens that only allow an upload last 900 seconds.
+        #expires_after_seconds = 10
         # With false, tokens are issued but not required, during a rollout.
         #enforce = false
         # Accept tokens that only allow an upload from any address, such as a browser's.
