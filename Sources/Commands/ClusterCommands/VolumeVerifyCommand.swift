@@ -50,6 +50,11 @@ extension VolumeAdmin {
             var files: UInt64 = 0
             /// Empty if the replica is intact.
             var problems: [String] = []
+
+            /// Whether this is about the objects of a tiered volume.
+            var isOfObjects = false
+
+            var noun: String { shard != nil ? "shard" : isOfObjects ? "tiered volume" : "replica" }
         }
 
         func run() throws {
@@ -160,7 +165,11 @@ extension VolumeAdmin {
                     return []
                 }
                 if listed.isTiered == true {
-                    return [Finding(volume: id, node: "", problems: ["volume \(id): \(error)"])]
+                    return [
+                        Finding(
+                            volume: id, node: "", problems: ["volume \(id): \(error)"],
+                            isOfObjects: true)
+                    ]
                 }
                 failure = "was not verified: \(error)"
             }
@@ -230,14 +239,17 @@ extension VolumeAdmin {
                 func count(_ findings: [Finding]) -> Int {
                     Set(findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1)" }).count
                 }
-                let parts = [("replica", false), ("shard", true)].compactMap {
-                    noun, isShard -> String? in
-                    let all = findings.filter { ($0.shard != nil) == isShard }
+                let parts = ["replica", "shard", "tiered volume"].compactMap { noun -> String? in
+                    let all = findings.filter { $0.noun == noun }
                     let failed = count(all.filter { !$0.problems.isEmpty })
-                    return failed == 0 ? nil : "\(failed) of \(Quantity.count(count(all), noun))"
+                    guard failed > 0 else { return nil }
+                    // Intact objects have no finding, so there is no total for them.
+                    return all[0].isOfObjects
+                        ? "the objects of \(Quantity.count(failed, noun))"
+                        : "\(failed) of \(Quantity.count(count(all), noun))"
                 }
                 throw CommandFailure(
-                    "\(parts.joined(separator: " and ")) are damaged or could not be read")
+                    "damaged or unreadable: \(parts.joined(separator: " and "))")
             }
             if let unchecked {
                 throw CommandFailure("not all replicas were verified: \(unchecked)")

@@ -22,8 +22,9 @@ public struct StoredState: Sendable {
     public var catalogSummary: String {
         let catalog = state.catalog
         guard catalog.isEnabled else { return "off" }
-        return "on: \(catalog.volumeCount) volumes, \(catalog.replicaCount) replicas, "
-            + "\(catalog.directories.count) directories"
+        return "on: \(Quantity.count(catalog.volumeCount, "volume")), "
+            + "\(Quantity.count(catalog.replicaCount, "replica")), "
+            + Quantity.count(catalog.directories.count, "directory", "directories")
             + (state.format == .erasureCoding ? "; erasure coding was used" : "")
             + (state.format == .rules ? "; rules were used (\(catalog.rules.count) now)" : "")
             + (state.format == .sites

@@ -18,7 +18,7 @@ package final class VolumeMove: Sendable {
         var diskType = ""
     }
 
-    /// The callbacks of whoever lists the server's volumes.
+    /// The callbacks of the component that lists the server's volumes.
     struct Owner: Sendable {
         /// Keeps the volume from being deleted or replaced until the end, or throws.
         var willSwitch: @Sendable () throws(NeedleError) -> Void = {}

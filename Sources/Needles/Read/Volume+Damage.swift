@@ -256,9 +256,8 @@ extension Volume.State {
         isDamaged = true
         let consequence =
             counts.doubtfulEnd > 0
-            ? "only needles behind the damage are served, until the volume is marked writable"
-            : "the other needles are served; a compaction (weed compact) makes the volume "
-                + "writable again"
+            ? "only files behind the damage are served, until the volume is marked writable"
+            : "the other files are served, and the volume takes writes once it is marked writable or compacted"
         restrictions[.damage] = .init(reason: "\(reason); \(consequence)")
     }
 }

@@ -41,7 +41,8 @@ extension Recovery {
 
         /// The first damage message and the total count.
         var damageSummary: String {
-            "\(damages.first ?? "it is damaged"); \(damages.count) damaged regions in total"
+            (damages.first ?? "it is damaged")
+                + (damages.count > 1 ? "; \(damages.count) damaged regions in total" : "")
         }
 
         /// Whether a record at this offset is damaged or missing.

@@ -34,7 +34,7 @@ final class VolumeChanges: Sendable {
 
     fileprivate func raise(_ signal: ChangeSignal) {
         state.withLock { state in
-            // The flag is set under the lock, so that whoever sees it can rely on the next read.
+            // The flag is set under the lock, so that a thread that sees it can rely on the next read.
             guard !signal.isRaised.exchange(true, ordering: .sequentiallyConsistent) else { return }
             state.raised.append(signal)
         }

@@ -78,7 +78,8 @@ package struct DirectoryProblem: Sendable, Equatable {
 
     package static func missing(volumes: String, in path: String) -> String {
         "volumes \(volumes) were in this directory and are missing: mount its disk and restart the "
-            + "server, or wait until they are repaired from other replicas; to accept their loss, run "
+            + "server, wait until they are repaired from other replicas, or restore them from a backup; "
+            + "to accept their loss, run "
             + "weed volume forget or, if the masters keep no catalog, remove "
             + "\(path)/\(DirectoryRecord.missingListName)"
     }

@@ -12,7 +12,7 @@ import WireMessages
 
 /// The volumes, disks, clocks and network that a server's ``ShardHost`` runs on.
 ///
-/// Pages travel over gRPC rather than HTTP, because whoever can read shards can read every file,
+/// Pages travel over gRPC rather than HTTP, because a client that can read shards can read every file,
 /// and a cluster may require client certificates on its gRPC ports alone.
 struct ServerShardEnvironment: ShardEnvironment {
     /// How long a page may take before it is computed from other shards.

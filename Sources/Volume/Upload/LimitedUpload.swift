@@ -1,7 +1,7 @@
 import Access
 import HTTPServer
 
-/// Holds an upload to the ``UploadLimits`` of its token, which may be in a stranger's hands.
+/// Holds an upload to the ``UploadLimits`` of its token, which an untrusted client may hold.
 enum LimitedUpload {
     /// The query parameters that change nothing about the stored file.
     private static let parameters: Set = ["jwt", "pretty", "fsync", "proxied"]

@@ -190,7 +190,7 @@ import Testing
 
     @Test func theFixtureOpensWhole() throws {
         let stored = try stored(try unpack())
-        #expect(stored.catalogSummary == "on: 600 volumes, 1201 replicas, 1 directories")
+        #expect(stored.catalogSummary == "on: 600 volumes, 1201 replicas, 1 directory")
         let catalog = stored.state.catalog
         #expect(catalog.authority == 0x0123_4567_89ab_cdef)
         var expected = Self.row(300, ["a", "b"])

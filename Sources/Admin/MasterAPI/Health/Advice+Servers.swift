@@ -152,8 +152,8 @@ extension Advice {
             reasons: lines.limited,
             remedy: "Check the disk, its cable and the kernel log. A disk that can be read again "
                 + "returns by itself, or with a restart if it was mounted anew. Otherwise its replicas "
-                + "and shards are repaired from the others. To replace it, see \"A disk has failed\" in "
-                + "the manual.")
+                + "and shards are repaired from the others, if there are any. To replace it, "
+                + "see \"A disk has failed\" in the manual.")
     }
 
     private var directories: HealthIssue? {
@@ -177,7 +177,7 @@ extension Advice {
                 ? "1 data directory needs attention"
                 : "\(lines.count) data directories need attention",
             reasons: lines.limited,
-            remedy: "Until this is fixed, new files go to other servers, if any.")
+            remedy: "Until this is fixed, new files go to other disks, if any.")
     }
 
     private var fullDisks: HealthIssue? {

@@ -76,7 +76,9 @@ extension Advice {
             ids.isEmpty
             ? []
             : [
-                "If they are lost for good, run this and then restore them from a backup, if any: "
+                "If they are lost for good, restore them: "
+                    + command("restore -dir=<backup> -replaceLost \(ids)")
+                    + ". Without a backup, give them up: "
                     + command("volume forget \(ids)")
             ]
         if let tiered = volumes.first(where: \.set.isTiered) {

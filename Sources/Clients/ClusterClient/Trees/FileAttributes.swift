@@ -23,7 +23,7 @@ struct FileAttributes: Sendable, Equatable {
 
     /// Sets the time and the mode, and returns `errno` if that fails.
     func apply(to descriptor: CInt, isDirectory: Bool) -> CInt? {
-        // A file belongs to whoever downloads it, and must not run with that user's rights.
+        // A file belongs to the user who downloads it, and must not run with that user's rights.
         let mask: UInt16 = isDirectory ? 0o7777 : 0o777
         if let mode, fchmod(descriptor, mode_t(mode & mask)) != 0, errno != EPERM,
             errno != EOPNOTSUPP

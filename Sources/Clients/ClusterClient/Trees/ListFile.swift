@@ -35,7 +35,7 @@ final class ListFile: Sendable {
 
     /// Opens the list; for an upload, it is created if necessary, and locked.
     init(_ path: String, isWritable: Bool) throws(ClusterError) {
-        // Whoever can read the ids can read the files, whatever their own modes are.
+        // Anyone who can read the ids can read the files, whatever their own modes are.
         let flags = (isWritable ? O_RDWR | O_CREAT | O_APPEND : O_RDONLY) | O_CLOEXEC | O_NONBLOCK
         let descriptor = unsafe open(PathText.path(path), flags, 0o600)
         guard descriptor >= 0 else { throw .local(path, code: errno) }

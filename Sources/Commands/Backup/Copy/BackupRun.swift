@@ -121,7 +121,7 @@ package struct BackupRun {
                 "\(facts); \(reason): check -master, choose another -dir, or pass -rebind if it "
                     + "has the same volumes")
         }
-        directory.console.notice("\(facts); the backups continue with that cluster")
+        directory.console.notice("\(facts); the backups continue with the latter")
     }
 
     /// Collects the volumes: those that the leader knows, and those that earlier runs have seen.

@@ -151,8 +151,10 @@ struct VolumeSaver {
         let time = await source.trustedTime()
         guard isDeleted || history.hasExpired(last, at: time) else {
             throw ClientFailure(
-                "it is on no connected server, and its generations are kept; if it is gone for "
-                    + "good, remove \(history.folder) and \(directory.path)/\(last.name).*")
+                "it is on no connected server, and its generations are kept; if it is lost, run "
+                    + "weed restore -dir=\(directory.path.shellWord) -volumeId=\(last.name.id) -replaceLost; "
+                    + "only if you no longer want its files, remove \(history.folder) and \(directory.path)/\(last.name).*"
+            )
         }
         // An interrupted run of this generation may have saved the volume's only backup. Keep that
         // backup, and let the next generation record the deletion.

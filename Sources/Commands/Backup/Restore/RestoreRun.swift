@@ -156,7 +156,8 @@ package struct RestoreRun {
             (
                 .changed, "changed since the backup, or damaged",
                 options.overwrites
-                    ? ": their keys belong to other files" : ": -overwrite replaces them"
+                    ? ": their keys belong to other files, so restore into an empty cluster"
+                    : ": -overwrite replaces them"
             ),
             (.damaged, "damaged in the backup", ""),
         ]
