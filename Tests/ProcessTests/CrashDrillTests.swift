@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 extension BlackBox {
-    /// What docs/operations/recovery.md has operators try.
+    /// What docs/operations/drills.md has operators try.
     @Suite struct CrashDrillTests {
         @Test("a server is killed while files come: what it had answered is listed, and there")
         func killed() throws {

@@ -34,6 +34,7 @@ from checked_files import Files, digest
 from failed_disks import FAILED, Disk
 from harness import LOOPBACK
 from local_cluster import Cluster, Node, run_scenarios
+from recorded_section import RecordedSection
 from skips import skip
 
 CLONE_NEWNS = 0x20000
@@ -158,6 +159,20 @@ def manual(lab, files):
     for files.cluster in a, b:
         files.read_all()
         files.cluster.settle(0)
+
+
+def behind(lab, files):
+    lab.a.start(1), lab.b.start(1)
+    upload(files, 3)
+    lab.follow("-maxLag=15s")
+    lab.synced(lab.b, files)
+    lab.process.kill()
+    upload(files, 3)
+    with RecordedSection(lab.b, "mirror.md", "The standby is behind", {"a1:9333": lab.a.addresses, "b1:9333": lab.b.addresses}) as section:
+        section.wait(1)
+        lab.start_process()
+        section.wait(says="is healthy")
+    lab.synced(lab.b, files)
 
 
 def seeded(lab, files):
@@ -383,5 +398,5 @@ def filer(lab, files):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror", __doc__, [manual, seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
+    run_scenarios("mirror", __doc__, [manual, behind, seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
                   lambda lab, generator: Files(lab.a, generator))

@@ -36,6 +36,7 @@ from harness import LOOPBACK
 from local_cluster import Node, run_scenarios
 from mirror import CLONE_NEWNS, Sites, upload
 from shell import Tools
+from recorded_section import RecordedSection
 from skips import skip
 
 PEER = ROOT / ".build-go/venv/bin/weed"
@@ -85,6 +86,10 @@ def filled(files, replication="000", large=0):
     files.delete_some(0.1)
     files.fill(volume, min(large, 1), large)
     return volume
+
+
+def recorded(site, heading):
+    return RecordedSection(site, "tier.md", heading, {"10.0.0.1:9333": site.addresses, "10.0.0.1:8080": site.servers[0].address})
 
 
 def manual(lab, files):
@@ -149,10 +154,23 @@ def changed(lab, files):
     a.stop(server := a.servers[0]), a.join(server)
     for fid in victims:
         check((status := files.request("GET", fid).status) == 503, f"{fid}: {status}")
-    a.wait("the report", lambda: a.run("status", code=1, says="changed"))
-    a.run("volume decode", volume, code=1), a.run("backup -dir=backup", code=1)
-    lab.s3(key, intact)
-    a.run("volume verify", volume), a.settle(0)
+    with recorded(a, "Objects are missing or changed") as section:
+        section.wait(1, "changed")
+        a.run("volume decode", volume, code=1), a.run("backup -dir=backup", code=1)
+        lab.s3(key, intact)
+        section.run(), section.wait(says="is healthy")
+    files.read_all()
+
+
+def outage(lab, files):
+    lab.start_gateway(), lab.a.start(1)
+    lab.a.run("volume tier", filled(files))
+    with recorded(lab.a, "The store fails") as section:
+        (store := lab.nodes[0]).pause()
+        check(files.request("GET", files.live()[0]).status == 503, "a read did not get 503")
+        section.wait(1, "cannot reach")
+        store.resume()
+        section.wait(says="is healthy")
     files.read_all()
 
 
@@ -286,7 +304,7 @@ def garage(lab, files):
 
 if __name__ == "__main__":
     if PEER.exists():
-        run_scenarios("tier", __doc__, [manual, stored, changed, rescue, dead_disk, full, mirror, tools, garage], Lab,
+        run_scenarios("tier", __doc__, [manual, stored, changed, outage, rescue, dead_disk, full, mirror, tools, garage], Lab,
                       lambda lab, generator: Files(lab.a, generator))
     else:
         skip("tier", "the store is SeaweedFS (tools/dev/go-original)")

@@ -164,6 +164,7 @@ def full() -> list[Step]:
             "browsers": "Tests/System/browsers.py --only tokens,proxies,outages",
             "trees": "TREE_FILES=300 Tests/System/trees.py",
             "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
+            "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
             "stored-formats": "Tests/System/stored_formats.py",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -200,8 +201,8 @@ def system() -> list[Step]:
     checks["trees"] = "TREE_FILES=20000 " + checks["trees"]
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
-               "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "rules", "scrub", "secure_commands",
-               "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier"]
+               "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
+               "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

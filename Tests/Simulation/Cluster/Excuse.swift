@@ -4,7 +4,7 @@ import Model
 ///
 /// A check applies an excuse to one key, after it has found both the wrong content and the cause.
 enum Excuse: String, CaseIterable {
-    // These are the lost changes of `docs/guarantees.md`.
+    // These are the lost changes of `docs/design/lost-changes.md`.
     case mergeByClocks = "Merge by clocks"
     case damageBesideFailedWrite = "Damage beside a failed write"
     case unidentifiedDamage = "Unidentified damage"
@@ -33,7 +33,7 @@ enum Excuse: String, CaseIterable {
     /// SeaweedFS's shards had too little parity left to restore the file.
     case damagedShards = "Damaged shards"
 
-    /// The excuses that `docs/guarantees.md` lists as lost changes, in its order.
+    /// The excuses that `docs/design/lost-changes.md` lists, in its order.
     static let documented = Array(allCases.prefix { $0 != .noCurrentMember })
 
     /// How many keys an excuse may cover for each seed that ``bound(among:)`` allows.

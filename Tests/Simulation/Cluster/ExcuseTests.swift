@@ -3,15 +3,22 @@ import Testing
 
 /// The list of the simulator's excuses, and their bounds.
 @Suite struct ExcuseTests {
-    @Test func theGuaranteesListTheSameLostChanges() throws {
-        let root = String(
-            #filePath.dropLast("Tests/Simulation/Cluster/ExcuseTests.swift".count))
-        let text = String(
-            decoding: try PosixDisk().readFile(root + "docs/guarantees.md"), as: UTF8.self)
-        let names = text.split(separator: "\n").drop { $0 != "### Lost changes" }.dropFirst()
-            .prefix { !$0.hasPrefix("#") }.filter { $0.hasPrefix("| ") }
+    private func lines(of page: String) throws -> [Substring] {
+        let root = String(#filePath.dropLast("Tests/Simulation/Cluster/ExcuseTests.swift".count))
+        return String(decoding: try PosixDisk().readFile(root + page), as: UTF8.self).split(
+            separator: "\n")
+    }
+
+    @Test func theDesignListsTheSameLostChanges() throws {
+        let names = try lines(of: "docs/design/lost-changes.md").filter { $0.hasPrefix("| ") }
             .map { String($0.dropFirst(2).prefix { $0 != "|" }.dropLast()) }
         #expect(names.filter { $0 != "Case" } == Excuse.documented.map(\.rawValue))
+    }
+
+    @Test func theGuaranteesHaveALineForEachLostChange() throws {
+        let section = try lines(of: "docs/guarantees.md").drop { $0 != "### A change can be lost" }
+            .dropFirst().prefix { !$0.hasPrefix("#") }
+        #expect(section.count { $0.hasPrefix("- ") } == Excuse.documented.count)
     }
 
     @Test(arguments: Excuse.allCases) func anExcuseForManyKeysOfOneSeedIsOverused(_ excuse: Excuse)
