@@ -114,6 +114,28 @@ def proxies(lab, _):
     check([status(public, "GET", path) for path in ["/healthz", "/readyz"]] == [200, 200], "the public port has no health checks")
 
 
+def nginx(lab, _):
+    """With the manual's proxy and the default lifetime of tokens, a slow upload succeeds and the proxy admits nobody."""
+    (lab.base / "security.toml").write_text(f"[jwt.signing]\nkey = '{'w' * 32}'\npublic_uploads = true\n")
+    flags = [f"-config_dir={lab.base}", WHITE_LIST, f"-trustedProxies={LOOPBACK}"]
+    lab.start(0, flags=flags)
+    lab.join(*(lab.new_server(*flags) for _ in range(3)))
+    text = (ROOT / "docs/operations/security.md").read_text().split("```nginx")[1].split("```")[0]
+    for number, server in enumerate(lab.servers, 1):
+        text = text.replace(f"10.0.0.{number}:8080", server.address)
+    text = text.replace("listen 80", f"listen {LOOPBACK}:{(port := lab.free_port())}")
+    folders = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (lab.base / "nginx.conf").write_text(f"daemon off; master_process off; pid pid; events {{}} http {{ access_log off; {folders} {text} }}")
+    lab.nodes.append(Node(["/usr/sbin/nginx", "-e", "stderr", "-p", str(lab.base), "-c", "nginx.conf"], lab.base / "nginx", port).start())
+    lab.wait("the proxy", lambda: status(port, "GET", "/healthz") == 200)
+    urls = [signed(lab, "/dir/assign?uploadOnly=true") for _ in lab.servers]
+    time.sleep(12)
+    for url in urls:
+        check((got := status(port, "PUT", url, bytes(3 << 20))) == 201, f"a late upload: {got}")
+        check(lab.request(port, url).body == bytes(3 << 20), "the file differs")
+    check(status(port, "PUT", signed(lab, "/dir/assign"), b"x", X_Forwarded_For=LOOPBACK) == 401, "the proxy admits its clients")
+
+
 def outages(lab, _):
     port, directory = lab.free_port(), lab.base / "single"
     lab.nodes.append(Node([lab.weed, "server", f"-ip={LOOPBACK}", f"-master.port={port}", f"-volume.port={lab.free_port()}",
@@ -128,7 +150,9 @@ def outages(lab, _):
     port = lab.leader().port
     lab.ask("/dir/assign?disk=ssd")
     lab.wait("406 from a full server", lambda: lab.request(port, "/dir/assign?disk=ssd&collection=other").status == 406)
-    lab.stop(fast)
+    lab.join(roomy := lab.new_server("-disk=ssd"))
+    check((got := lab.request(port, "/dir/assign?disk=ssd&replication=001").status) == 406, f"with room on one of two servers: {got}")
+    lab.stop(roomy), lab.stop(fast)
     for method, path, body in ("GET", "/dir/assign", None), ("POST", "/submit", b"x"), ("GET", "/vol/grow", None):
         answer = lab.request(port, path + "?disk=ssd&count=1", method, body, **{"Content-Type": "text/plain"})
         check(answer.status == 503 and "retry-after" in answer.headers, f"{path}: {answer.status} {answer.body}")
@@ -197,4 +221,4 @@ def photos(lab, _):
 
 if __name__ == "__main__":
     private_network.enter()
-    run_scenarios("browsers", __doc__, [tokens, proxies, outages, photos])
+    run_scenarios("browsers", __doc__, [tokens, proxies, nginx, outages, photos])

@@ -154,7 +154,7 @@ final class GrowthCoordinator: Sendable {
         }
         if let joined { return joined }
         if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
-        if state.topology.free(plan.layout.diskType) == 0 {
+        if state.topology.lacksSlots(for: plan.layout) {
             if let cause = PassingShortage(state, layout: plan.layout).cause {
                 return .refuse(.unavailable(plan.layout, why: cause))
             }

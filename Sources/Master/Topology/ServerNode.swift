@@ -79,6 +79,7 @@ package struct ServerNode: ProtocolPeer {
     private(set) var keyHashes = KeyHashes()
     /// Whether the server's last reload of its security settings failed.
     package private(set) var hasFailedReload = false
+    package private(set) var hasExpiringCertificate = false
     private(set) var clock = ClockStatus()
     /// See ``ServerReport/savedRecords``.
     package private(set) var savedRecords: [String: VolumeID] = [:]
@@ -172,6 +173,7 @@ package struct ServerNode: ProtocolPeer {
         if let reported = heartbeat.problems { problems = reported }
         if let hashes = heartbeat.keyHashes { keyHashes = hashes }
         hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
+        hasExpiringCertificate = heartbeat.hasExpiringCertificate ?? hasExpiringCertificate
         savedRecords = heartbeat.savedRecords ?? savedRecords
         clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {

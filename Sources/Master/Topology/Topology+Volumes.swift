@@ -160,6 +160,13 @@ extension Topology {
         servers.values.reduce(0) { $0 + $1.free(diskType) }
     }
 
+    /// Returns whether too few servers have a free slot for a new volume, although enough may exist.
+    func lacksSlots(for layout: LayoutKey) -> Bool {
+        let open = servers.values.count { $0.free(layout.diskType) > 0 }
+        return open == 0
+            || open < layout.replication.copies && whyImpossible(layout.replication) == nil
+    }
+
     /// The servers, sorted by data center, rack and address.
     package var sortedServers: [ServerNode] {
         servers.values.sorted {

@@ -159,7 +159,8 @@ extension Advice {
                     + "up their changes: " + commands
                 : " No server can take a replica of volume \(ids.listed(8)) as "
                     + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
-                    + "are there: " + commands
+                    + "are there, and set \(blocked.set.row.replication) again when you have more: "
+                    + commands
         }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),

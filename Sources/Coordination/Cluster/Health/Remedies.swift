@@ -80,6 +80,8 @@ package struct Remedies<Map: ClusterMap> {
     }
 
     private func repair(of volume: VolumeHealth) -> [JobRequest] {
+        // The target of a running repair is no longer eligible for another.
+        if [.repair, .rejoin].contains(volume.job?.kind) { return [.repair] }
         do throws(Obstacle) {
             let set = volume.set
             guard EncodingPlanner(planner: planner, set: set).removalOfStranded() == nil else {

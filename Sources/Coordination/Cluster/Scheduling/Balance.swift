@@ -217,10 +217,12 @@ package struct Balance: Sendable {
         guard due <= now else { return }
         for type in all where !diskTypes.contains(type) {
             let shares = ServerShare.all(type, map, planner.scheduler)
-            // An excess of less than one volume is not worth a move.
+            // An excess of less than one volume is not worth a move, but a small server has smaller volumes.
             let areServersUneven =
                 ServerShare.spread(shares) > Balance.begin
-                && shares.map(\.excess).max() ?? 0 >= Double(map.volumeSizeLimit)
+                && shares.contains {
+                    $0.excess >= min(Double(map.volumeSizeLimit), $0.capacity / 8)
+                }
             if areServersUneven
                 || map.connectedServers.contains(where: {
                     DiskBalance(planner, $0, diskType: type).spread > Balance.begin

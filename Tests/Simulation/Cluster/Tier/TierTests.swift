@@ -181,6 +181,7 @@ import Testing
                 OperatorFaults(world: world).restoreWithCatalog(world.machines[0], second),
                 "the source cluster")
             try world.run(for: 10 * second)
+            world.readBases(of: id)
         }
     }
 
@@ -216,11 +217,14 @@ import Testing
             for request in [
                 JobRequest.accept(nil), .setReplication(.single), .decode(force: false),
                 .setReplication(.single), .tier,
-            ] { try world.complete(request, for: id) }
+            ] {
+                try world.perform(request, for: id)
+                try world.run(for: 2 * second)
+            }
             for key in tier.bucket.objects.keys.sorted() { tier.lose(key) }
             tier.endFaults()
             try world.run(for: 2 * second)
-            try world.complete(.decode(force: true), for: id)
+            try world.perform(.decode(force: true), for: id)
             try world.expect(world.contents(id, on: 0)?[3] == .damaged, "a lost file")
             world.machines[1].start()
             try world.wait(for: "its repair") { world.contents(id, on: 0)?[3] == file }
