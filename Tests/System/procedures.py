@@ -217,6 +217,41 @@ def unmounted_disk(lab, files):
         end_healthy(section, files)
 
 
+def no_disk_mounted(lab, files):
+    lab.set_up(files, "000", servers=1)
+    (point := lab.base / "disk").mkdir()
+    (lab.base / "link").symlink_to(point)
+    (lab.base / "fstab").write_text(f"UUID=1 {point} xfs nofail\n")
+    run(["mount", "--bind", str(lab.base / "fstab"), "/etc/fstab"])
+    lab.cleanups.callback(run, ["umount", "/etc/fstab"])
+    ports = lab.free_port(), lab.free_port()
+    for words in (f"server -master.port={ports[0]} -volume.port={ports[1]} -dir=disk/weed", f"master -port={ports[0]} -mdir=link/weed",
+                  f"volume -port={ports[0]} {lab.master_flag} -dir={point}/weed"):
+        lab.offline(*words.split(), "-ip=127.0.0.1", code=78, says="is not mounted")
+    lab.run("backup -dir=disk/backup", code=78, says="is not mounted")
+    check(not any(point.iterdir()), "a directory was created")
+    (point / "backup").mkdir()
+    lab.run("backup -dir=disk/backup")
+
+
+def drained_follower(lab, _):
+    lab.start(0, 3)
+    directory = next(master for master in lab.masters if master is not lab.leader()).directory
+    lab.join(server := lab.new_server(f"-dir={directory},{lab.base}/other"))
+    lab.wait("the warning", lambda: lab.run("drain", f"{server.address}:{directory}", says=f"{directory}/raft"))
+
+
+def small_server(lab, files):
+    """Balancing relieves a server whose whole disk is smaller than the size limit of volumes."""
+    lab.start(0, flags=["-balanceIntervalSeconds=1"])
+    lab.join(small := lab.new_server(f"-dir={lab.new_disk().directory}"))
+    for volume in lab.grow("pics", "-count=3"):
+        files.fill(volume, 25, 1_000_000)
+    lab.add(1)
+    lab.wait("a move", lambda: any(lab.members(volume) != [small] for volume in (1, 2, 3)))
+    files.read_all()
+
+
 def full_disks(lab, files):
     lab.set_up(files, "000", servers=1)
     filler = lab.make_small(lab.third)
@@ -436,4 +471,4 @@ if __name__ == "__main__":
     run_scenarios("procedures", __doc__, [
         server_down, too_few_servers, unlisted, discarded, old_disk, given_up, failed_disk, readable_disk, unmounted_disk, full_disks,
         damaged_file, lost_part, different_replicas, refusing_servers, lost_shards, lost_thin_replicas, full_master, lost_master,
-        dead_machine, lost_quorum, lost_masters, new_cluster, off_site], Example, Files)
+        dead_machine, lost_quorum, lost_masters, new_cluster, off_site, no_disk_mounted, drained_follower, small_server], Example, Files)

@@ -115,6 +115,11 @@ def renewals(lab):
     lab.wait("the retry", lambda: client(lab, "cluster", "status").returncode == 0)
     lab.wait("an upload", lambda: client(lab, "upload", "source").returncode == 0)
 
+    for end, reports in (DAY, 2), (20 * DAY, 0):
+        install(*issue(lab, "leaf", start=-700 * DAY, end=end))
+        lab.wait(f"{reports} reports of an expiry", lambda reports=reports: (status := client(lab, "status")).returncode == bool(reports)
+                 and status.stdout.partition("about to expire")[2].partition("Renew")[0].count(NEAR) == reports)
+
     # A flaw at start is a warning, and does not block the reload of other settings.
     lab.close()
     install(*issue(lab, "leaf", "extendedKeyUsage=serverAuth"))

@@ -25,6 +25,7 @@ struct HeartbeatComposer {
     private var sentPeerFailures: [String: String] = [:]
     private var sentKeyHashes = KeyHashes()
     private var sentFailedReload = false
+    private var sentExpiringCertificate = false
     private var sentSavedRecords: [String: VolumeID] = [:]
     private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
@@ -79,6 +80,7 @@ struct HeartbeatComposer {
         sentPeerFailures = report.peerFailures
         sentKeyHashes = report.keyHashes
         sentFailedReload = report.hasFailedReload
+        sentExpiringCertificate = report.hasExpiringCertificate
         sentSavedRecords = report.savedRecords
         sentClock = report.clock
         sentHeld = report.heldVolumes
@@ -134,6 +136,7 @@ struct HeartbeatComposer {
             message.latencyCounts = counts.latencies
         }
         message.isReloadFailing = report.hasFailedReload
+        message.isCertificateExpiring = report.hasExpiringCertificate
         (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
         message.isClockIndependent = sentClock.isIndependent
         return message
@@ -146,6 +149,7 @@ struct HeartbeatComposer {
             || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload
             || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
             || report.savedRecords != sentSavedRecords
+            || report.hasExpiringCertificate != sentExpiringCertificate
             || report.rooms.map(\.isNearlyFull) != sentNearlyFull
     }
 

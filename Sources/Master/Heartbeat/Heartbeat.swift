@@ -106,6 +106,7 @@ struct Heartbeat: Sendable {
     var keyHashes: KeyHashes?
     /// Whether the server's last reload of its security settings failed.
     var hasFailedReload: Bool?
+    var hasExpiringCertificate: Bool?
     var clock: ClockStatus?
     /// The requests since the stream's previous heartbeat.
     var requests: RequestCounts?

@@ -96,6 +96,7 @@ struct HeartbeatReader {
             )
             heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
             heartbeat.hasFailedReload = message.isReloadFailing
+            heartbeat.hasExpiringCertificate = message.isCertificateExpiring
             heartbeat.savedRecords = message.savedRecords
             heartbeat.clock = ClockStatus(message)
         }

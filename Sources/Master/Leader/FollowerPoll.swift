@@ -18,6 +18,9 @@ package final class FollowerPoll: Sendable {
         package internal(set) var address: String
         /// Whether the last reload of its security settings failed.
         package internal(set) var hasFailedReload = false
+        package internal(set) var hasExpiringCertificate = false
+        /// Its `-mdir`; empty for a master of release 0.4 or earlier.
+        var directory = ""
         /// What is wrong with its `-mdir`, if anything.
         package internal(set) var directoryProblem: String?
         /// Its ``MasterCore/serverContacts``.
@@ -96,6 +99,7 @@ package final class FollowerPoll: Sendable {
         return response.map {
             Report(
                 address: follower.http, hasFailedReload: $0.isReloadFailing,
+                hasExpiringCertificate: $0.isCertificateExpiring, directory: $0.directory,
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
                 serverContacts: $0.serverContacts,
                 clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0)

@@ -61,12 +61,14 @@ struct MasterRPC: RPCService {
             $0.topologyEpoch = core.masters.topologyEpoch
             $0.masters = core.masters.memberNames
             $0.isReloadFailing = core.configuration.access.hasFailedReload
+            $0.isCertificateExpiring = core.configuration.access.hasExpiringCertificate
             $0.serverContacts = core.serverContacts.load(ordering: .relaxed)
             let clock = core.clock.state
             ($0.wallSeconds, $0.trustedSeconds) = (
                 clock.reading.wall, clock.reading.wall - clock.lag
             )
             $0.bootID = TrustedClock.bootID
+            $0.directory = core.configuration.directory
             $0.directoryProblem = core.directoryProblem.withLock { $0 } ?? ""
         }
     }

@@ -177,10 +177,10 @@ extension MasterCore {
             }
         }
         var reports: [DrainReport?] = zip(drains, progress).map { DrainReport($0, $1, view) }
-        for (index, drain) in drains.enumerated() where holdsOwnState(drain) {
+        for (index, drain) in drains.enumerated() where holdsMasterState(drain) {
             reports[index]?.drain.remarks.append(
                 "it still has the master's state: stop the server, and move "
-                    + "\(configuration.directory)/raft to a directory that stays")
+                    + "\(drain.path.withoutTrailingSlash)/raft to a directory that stays")
         }
         // A path has one report, so that an empty mount point cannot answer for its disk.
         for (index, away) in drains.enumerated() where away.server == nil {
@@ -194,10 +194,16 @@ extension MasterCore {
         return reports.compactMap(\.self)
     }
 
-    /// Returns whether a drained directory is also this master's, which no drain moves.
-    private func holdsOwnState(_ drain: DrainHealth) -> Bool {
-        drain.directory != nil && PeerAddress(drain.url)?.host == PeerAddress(advertised)?.host
-            && drain.path.withoutTrailingSlash == configuration.directory.withoutTrailingSlash
+    /// Returns whether a drained directory is also a master's, which no drain moves.
+    private func holdsMasterState(_ drain: DrainHealth) -> Bool {
+        let masters =
+            [(advertised, configuration.directory)]
+            + followers.reports.map { ($0.address, $0.directory) }
+        return drain.directory != nil
+            && masters.contains { address, directory in
+                PeerAddress(drain.url)?.host == PeerAddress(address)?.host
+                    && drain.path.withoutTrailingSlash == directory.withoutTrailingSlash
+            }
     }
 
     /// Begins to drain the directory `path` of a server, or the whole server if `path` is empty.

@@ -10,6 +10,7 @@ public final class AccessControl: Sendable {
     private let current: Mutex<AccessPolicy>
     private let isGuardingReads: Atomic<Bool>
     private let reloadFailed = Atomic(false)
+    private let certificateExpires = Atomic(false)
 
     /// Creates an instance with an initial policy.
     public init(_ policy: AccessPolicy = AccessPolicy()) {
@@ -35,6 +36,12 @@ public final class AccessControl: Sendable {
     package var hasFailedReload: Bool {
         get { reloadFailed.load(ordering: .relaxed) }
         set { reloadFailed.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Whether a certificate in use, or its CA, is about to expire.
+    package var hasExpiringCertificate: Bool {
+        get { certificateExpires.load(ordering: .relaxed) }
+        set { certificateExpires.store(newValue, ordering: .relaxed) }
     }
 
     /// Puts another policy into effect.

@@ -29,7 +29,8 @@ package struct MountTable {
             let point = MountTable(wanted: wanted, mounted: mounted).bareMountPoint(above: path)
         else { return nil }
         return
-            "\(path) is missing, and \(point) of /etc/fstab is not mounted: mount it, or create the directory to do without that disk"
+            "\(path) is missing, and \(point) of /etc/fstab is not mounted: mount it, "
+            + "or create the directory to do without that disk"
     }
 
     func bareMountPoint(above path: String) -> String? {

@@ -157,6 +157,7 @@ extension VolumeService {
         report.keyHashes = KeyHashes(
             write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         report.hasFailedReload = configuration.access.hasFailedReload
+        report.hasExpiringCertificate = configuration.access.hasExpiringCertificate
         report.savedRecords = savedRecords.reported
         (report.clock, report.site) = (clockWatch.status, replicas.site.obeyed)
         return report

@@ -15,7 +15,7 @@ struct HealthIssues {
     /// Returns all health issues that this master knows of.
     func all(_ view: ClusterView) -> [HealthIssue] {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
-            + core.accessIssues
+            + core.accessIssues + expiringCertificates(view)
             + ClusterClocks(view.leader?.view.topology, followers: core.followers.reports)
             .issues(own: core.clock.state, at: core.advertised)
     }
@@ -68,6 +68,23 @@ struct HealthIssues {
         let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
         return all.isEmpty ? [] : [.failedReload(on: all)]
+    }
+
+    private func expiringCertificates(_ view: ClusterView) -> [HealthIssue] {
+        let own = core.configuration.access.hasExpiringCertificate ? [core.advertised] : []
+        let servers =
+            view.leader?.view.topology.sortedServers.filter(\.hasExpiringCertificate) ?? []
+        let all =
+            own + core.followers.reports.filter(\.hasExpiringCertificate).map(\.address)
+            + servers.map(\.url)
+        guard !all.isEmpty else { return [] }
+        return [
+            HealthIssue(
+                .attention, "Certificates are about to expire", reasons: all.limited,
+                remedy:
+                    "Connections to these servers will then fail. Renew their certificates or their CA, and check "
+                    + "those of your applications: see \"Renew the certificates\" in the manual.")
+        ]
     }
 
     private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {

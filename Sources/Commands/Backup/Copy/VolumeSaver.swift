@@ -153,7 +153,8 @@ struct VolumeSaver {
             throw ClientFailure(
                 "it is on no connected server, and its generations are kept; if it is lost, run "
                     + "weed restore -dir=\(directory.path.shellWord) -volumeId=\(last.name.id) -replaceLost; "
-                    + "only if you no longer want its files, remove \(history.folder) and \(directory.path)/\(last.name).*"
+                    + "only if you no longer want its files, remove \(history.folder) and "
+                    + "\(directory.path)/\(last.name).*"
             )
         }
         // An interrupted run of this generation may have saved the volume's only backup. Keep that

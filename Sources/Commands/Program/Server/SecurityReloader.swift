@@ -2,7 +2,9 @@ internal import Access
 internal import CommandSupport
 internal import Flags
 internal import Log
+internal import Platform
 internal import Security
+internal import Sockets
 
 /// Reloads a server's security settings, and reports the outcome in the log, status and metrics.
 actor SecurityReloader {
@@ -62,5 +64,8 @@ actor SecurityReloader {
 
     private func publish() {
         access.control.hasFailedReload = hasInvalidOptions || monitor.failure != nil
+        access.control.hasExpiringCertificate = TLSStatus().entries.contains {
+            $0.context.firstToExpire?.expiresSoon(now: Int64(clamping: WallClock.seconds)) == true
+        }
     }
 }

@@ -10,6 +10,11 @@ public struct CertificateSummary: Sendable, Equatable {
     public let notBefore: Int64
     /// The end of its validity, in seconds since the Unix epoch.
     public let notAfter: Int64
+
+    /// Returns whether less than 14 days are left; short-lived certificates count only in their last tenth.
+    package func expiresSoon(now: Int64) -> Bool {
+        notAfter - now < min(14 * 86_400, (notAfter - notBefore) / 10)
+    }
 }
 
 /// An X.509 certificate.

@@ -58,6 +58,7 @@ public struct ServerReport: Sendable, Equatable {
     package var keyHashes = KeyHashes()
     /// Whether the server's last reload of its security settings failed.
     package var hasFailedReload = false
+    package var hasExpiringCertificate = false
     /// The volumes of the `.torn-*` and `.displaced-*` files that lie beside no data file, by path.
     package var savedRecords: [String: VolumeID] = [:]
     /// The maximum number of ``savedRecords``.

@@ -77,6 +77,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var latencyCounts: [UInt64] = []
     public var site: [UInt64] = []
     public var usesObjectStore = false
+    public var isCertificateExpiring = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -136,6 +137,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1062: try reader.read(&latencyCounts)
         case 1070: try reader.read(&site)
         case 1080: try reader.read(&usesObjectStore)
+        case 1081: try reader.read(&isCertificateExpiring)
         default: reader.keep()
         }
     }
@@ -195,6 +197,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1062, latencyCounts)
         writer.write(1070, site)
         writer.write(1080, usesObjectStore)
+        writer.write(1081, isCertificateExpiring)
     }
 }
 

@@ -892,6 +892,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
     public var wallSeconds: Int64 = 0
     public var trustedSeconds: Int64 = 0
     public var bootID: UInt64 = 0
+    public var isCertificateExpiring = false
+    public var directory = ""
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -914,6 +916,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         case 1007: try reader.read(&wallSeconds)
         case 1008: try reader.read(&trustedSeconds)
         case 1009: try reader.read(&bootID)
+        case 1010: try reader.read(&isCertificateExpiring)
+        case 1011: try reader.read(&directory)
         default: reader.keep()
         }
     }
@@ -936,6 +940,8 @@ public struct MasterPb_GetMasterConfigurationResponse: WireMessage {
         writer.write(1007, wallSeconds)
         writer.write(1008, trustedSeconds)
         writer.write(1009, bootID)
+        writer.write(1010, isCertificateExpiring)
+        writer.write(1011, directory)
     }
 }
 
