@@ -24,6 +24,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -174,6 +175,21 @@ def outage(lab, files):
     files.read_all()
 
 
+def other_bucket(lab, files):
+    """Without any read, status reports that a new bucket lacks the objects."""
+    lab.start_gateway()
+    settings = lab.base / "security.toml"
+    settings.write_text(first := f"[tier]\nurl = '{os.environ.pop('WEED_TIER_URL')}'\n")
+    lab.a.start(0), lab.a.join(lab.a.new_server(f"-config_dir={lab.base}"))
+    lab.a.run("volume tier", filled(files)), lab.a.settle(0)
+    time.sleep(3)
+    lab.url += "er"
+    lab.s3("", b"")
+    settings.write_text(first.replace("/cold", "/colder"))
+    lab.a.wait("the report", lambda: lab.a.run("status", code=1, says="missing"))
+    settings.write_text(first), lab.a.settle(0)
+
+
 def rescue(lab, files):
     a = lab.a
     lab.start_gateway(), a.start(1)
@@ -304,7 +320,7 @@ def garage(lab, files):
 
 if __name__ == "__main__":
     if PEER.exists():
-        run_scenarios("tier", __doc__, [manual, stored, changed, outage, rescue, dead_disk, full, mirror, tools, garage], Lab,
+        run_scenarios("tier", __doc__, [manual, stored, changed, outage, other_bucket, rescue, dead_disk, full, mirror, tools, garage], Lab,
                       lambda lab, generator: Files(lab.a, generator))
     else:
         skip("tier", "the store is SeaweedFS (tools/dev/go-original)")

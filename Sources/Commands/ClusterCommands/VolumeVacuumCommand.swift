@@ -154,7 +154,7 @@ extension VolumeAdmin {
                 } else if volume.isTiered, volume.files > 0, volume.info.garbageRatio > garbage {
                     outcomes.done(
                         volume.id,
-                        "skipped, because it is tiered: to drop its garbage, decode it and tier it again"
+                        "skipped, because it is tiered: to drop its garbage, decode it, tier it again and prune"
                     )
                 } else if volume.info.garbageRatio > garbage {
                     // Being full or encoded keeps new files out, but does not prevent a vacuum.

@@ -75,6 +75,9 @@ extension VolumeAdmin {
                     Omissions.note(
                         closed.filter { ids.isEmpty || ids.contains($0.name.id) }.omission)
                 }
+                if volumes.contains(where: { $0.encoded?.isTiered == true }) {
+                    Terminal.error("weed: the objects of tiered volumes are only listed, not read")
+                }
                 let work = volumes.flatMap { $0.findReplicas(on: node) }
                 var findings = await Verify.verifyShards(of: volumes, on: node, cluster)
                 let total = work.reduce(0) { $0 + $1.info.size }

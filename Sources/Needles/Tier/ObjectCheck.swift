@@ -23,10 +23,10 @@ package struct ObjectCheck: Sendable {
     /// Has heartbeats report what reads have met, and returns whether the caller must ``run()`` the check.
     ///
     /// Call it once a second; it never blocks. One volume of a server is the probe, which is checked more
-    /// often, so that a revoked key is noticed without reads.
-    package func tick(now: Duration, isProbe: Bool = false) -> Bool {
+    /// often, so that a revoked key is noticed without reads. Every volume is checked when `bucket` changes.
+    package func tick(now: Duration, bucket: String? = nil, isProbe: Bool = false) -> Bool {
         announce()
-        return watch.beginCheck(now: now, isProbe: isProbe)
+        return watch.beginCheck(now: now, bucket: bucket, isProbe: isProbe)
     }
 
     /// Lists the objects and repeats the reads that have failed; blocks.

@@ -17,6 +17,7 @@ final class ObjectWatch: Sendable {
         var changed: Set<NeedleKey> = []
         var announced: ObjectFault? = .unchecked
         var checkedAt: Duration?
+        var checkedBucket: String?
         var isChecking = false
         /// The pause between two downloads of a changed file grows, because they cost money.
         var pause = ObjectWatch.retryInterval
@@ -75,13 +76,16 @@ final class ObjectWatch: Sendable {
     }
 
     /// Returns whether a check is due; if so, no other is until ``endCheck()``.
-    func beginCheck(now: Duration, isProbe: Bool) -> Bool {
+    func beginCheck(now: Duration, bucket: String?, isProbe: Bool) -> Bool {
         let usual = isProbe ? Self.probeInterval : Self.usualInterval
         return state.withLock { state in
             let isFailing = state.listing != nil || state.failedRead != nil
             let interval =
                 isFailing
                 ? Self.retryInterval : state.changed.isEmpty ? usual : state.pause
+            if state.checkedBucket != bucket {
+                (state.checkedAt, state.checkedBucket) = (nil, bucket)
+            }
             guard !state.isChecking, state.checkedAt.map({ now - $0 >= interval }) ?? true else {
                 return false
             }

@@ -33,7 +33,7 @@ package struct S3Client: ObjectStore {
 
     package init(_ settings: S3Settings? = nil) { apply(settings) }
 
-    package var isConfigured: Bool { transport.settings != nil }
+    package var location: String? { transport.settings.map { "\($0.url)" } }
     package var traffic: ObjectTraffic { transport.traffic }
 
     package func apply(_ settings: S3Settings?) { transport.apply(settings) }

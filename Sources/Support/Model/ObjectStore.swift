@@ -3,7 +3,8 @@
 /// There is no way to delete, because a cluster that was started from copied disks shares the
 /// original's objects. Calls block, retry by themselves, and may come from several threads.
 package protocol ObjectStore: Sendable {
-    var isConfigured: Bool { get }
+    /// The bucket that the settings name, or `nil` without settings.
+    var location: String? { get }
     var traffic: ObjectTraffic { get }
     func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError)
     /// Fills `buffer`, which must not be empty, with unverified bytes.
@@ -13,6 +14,10 @@ package protocol ObjectStore: Sendable {
     func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError)
     /// Makes all present and future calls fail, for a shutdown.
     func close()
+}
+
+extension ObjectStore {
+    package var isConfigured: Bool { location != nil }
 }
 
 package struct ListedObject: Sendable, Equatable {

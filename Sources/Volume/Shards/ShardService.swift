@@ -27,6 +27,7 @@ package final class ShardService: Sendable {
     /// Threads for the listings of tiered volumes, each of which has at most one queued.
     private let listers = WorkerPool(name: "tier-check", upTo: 4)
     private let bases: BaseSources
+    private let objectStore: (any ObjectStore)?
     private let directories: Directories
     private let upkeep = Mutex<[Task<Void, Never>]>([])
     private let slots = Mutex(ShardSlots())
@@ -64,7 +65,7 @@ package final class ShardService: Sendable {
         scrubPeriod: Int, logger: Logger
     ) {
         (self.bases, directories) = (bases, environment.directories)
-        self.unconverted = unconverted
+        (self.unconverted, objectStore) = (unconverted, environment.objectStore)
         host = ShardHost(
             environment, scrubPeriod: UInt64(clamping: scrubPeriod),
             maintenance: directories.store.maintenance, logger: logger)
@@ -100,10 +101,12 @@ package final class ShardService: Sendable {
             guard bases.isInUse else { return }
             try? await directories.shared.run { host.refreshLocations() }
         }
-        let checks = ShardService.everySecond { [bases, listers, start = ContinuousClock.now] in
-            let now = ContinuousClock.now - start
+        let checks = ShardService.everySecond {
+            [bases, listers, objectStore, start = ContinuousClock.now] in
+            let (now, bucket) = (ContinuousClock.now - start, objectStore?.location)
             let all = bases.tiered.compactMap(store.volume).compactMap(ObjectCheck.init)
-            for (place, check) in all.enumerated() where check.tick(now: now, isProbe: place == 0) {
+            for (place, check) in all.enumerated()
+            where check.tick(now: now, bucket: bucket, isProbe: place == 0) {
                 listers.submit { check.run() }
             }
         }

@@ -46,7 +46,7 @@ struct BucketClient: ObjectStore {
     let server: Server
 
     private var world: World { server.world }
-    var isConfigured: Bool { true }
+    var location: String? { "bucket" }
     var traffic: ObjectTraffic { ObjectTraffic() }
 
     func close() {}
