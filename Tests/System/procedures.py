@@ -234,6 +234,20 @@ def no_disk_mounted(lab, files):
     lab.run("backup -dir=disk/backup")
 
 
+def emptied_server(lab, files):
+    """A rolling update must wait for a server that has returned without its data."""
+    def readiness():
+        return [lab.request(lab.third.port, f"/readyz?joined=true&complete={value}").status for value in ("false", "true")]
+
+    lab.set_up(files)
+    with lab.stopped(lab.third):
+        empty(lab.third.directory)
+    lab.wait("the join", lambda: readiness()[0] == 200)
+    check(readiness() == [200, 503], "the server is ready before the repair")
+    lab.run("volume repair -all")
+    lab.wait("readiness", lambda: readiness() == [200, 200])
+
+
 def drained_follower(lab, _):
     lab.start(0, 3)
     directory = next(master for master in lab.masters if master is not lab.leader()).directory
@@ -471,4 +485,4 @@ if __name__ == "__main__":
     run_scenarios("procedures", __doc__, [
         server_down, too_few_servers, unlisted, discarded, old_disk, given_up, failed_disk, readable_disk, unmounted_disk, full_disks,
         damaged_file, lost_part, different_replicas, refusing_servers, lost_shards, lost_thin_replicas, full_master, lost_master,
-        dead_machine, lost_quorum, lost_masters, new_cluster, off_site, no_disk_mounted, drained_follower, small_server], Example, Files)
+        dead_machine, lost_quorum, lost_masters, new_cluster, off_site, no_disk_mounted, emptied_server, drained_follower, small_server], Example, Files)

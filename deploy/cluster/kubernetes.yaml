@@ -277,7 +277,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             # An update stops at the first server that cannot join the cluster.
-            httpGet: {path: "/readyz?joined=true", port: http, scheme: HTTP}
+            httpGet: {path: "/readyz?joined=true&complete=true", port: http, scheme: HTTP}
             # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
             initialDelaySeconds: 40
             periodSeconds: 5

@@ -598,6 +598,10 @@ paths:
           in: query
           description: Whether a volume server is ready only once a leader has accepted it since its start. Masters ignore this.
           schema: {type: boolean}
+        - name: complete
+          in: query
+          description: Whether a volume server whose disk was replaced is ready only once its volumes are repaired, restored or forgotten.
+          schema: {type: boolean}
       responses:
         "200": {description: The server is ready.}
         "503": {description: The server is not ready. A master gives the reason in `NotReady` of `/cluster/status`.}

@@ -61,6 +61,7 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         case .ready:
             let isWaiting =
                 request.query["joined"] == "true" && service.masterAddresses.isEmpty
+                || request.query["complete"] == "true" && !service.store.missingVolumes.isEmpty
             service.respondEmpty(exchange, to: request, service.isHealthy && !isWaiting ? 200 : 503)
         case .overview: overview(request, exchange)
         case .favicon:

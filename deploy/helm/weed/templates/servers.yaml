@@ -195,7 +195,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             # An update stops at the first server that cannot join the cluster.
-            httpGet: {path: {{ ternary "/readyz" "/readyz?joined=true" $isMaster | quote }}, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: {{ ternary "/readyz" (print "/readyz?joined=true" (ternary "&complete=true" "" (gt (int $.Values.volume.replicas) 1))) $isMaster | quote }}, port: http, scheme: {{ $scheme }}}
             # Updates and evictions both wait for this, so the others can resolve this pod before the next one stops.
             initialDelaySeconds: {{ $.Values.readyAfterSeconds }}
             periodSeconds: 5
