@@ -175,6 +175,41 @@ def behind(lab, files):
     lab.synced(lab.b, files)
 
 
+def restored_standby(lab, files):
+    """A standby that was restored while no process ran admits its loss, and a takeover by it loses no version unsaved."""
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow()
+    fid, = upload(files, 1)
+    lab.synced(b, files), b.run("backup -dir=backup")
+    files.change(fid, b"moments later")
+    time.sleep(12)
+    lab.synced(b, files), lab.process.kill()
+    b.destroy(b.servers[0]), b.add(1)
+    b.run("mirror promote -force -dryRun", says="unavailable")
+    b.run("restore -dir=backup -replaceLost")
+    b.run("status", code=1)
+    b.run("mirror promote -force -yes", says="may lack any file")
+    lab.start_process()
+    lab.mirror("resolve", a, "-keep", "-dir=resolved")
+    files.cluster = b
+    kept = [files.request("GET", fid).body, *(path.read_bytes() for path in lab.base.glob("resolved/conflicts/*"))]
+    check(b"moments later" in kept, "the overwrite is lost")
+
+
+def lost_disks(lab, files):
+    """Follows "A site has lost a disk" in the manual, on both sites."""
+    lab.a.start(1), lab.b.start(1), lab.follow()
+    volume, = lab.a.grow("pics", "-count=1")
+    files.fill(volume, 5), files.delete_some(0.2)
+    for site in lab.b, lab.a:
+        lab.synced(lab.b, files)
+        site.destroy(site.servers[0]), site.add(1)
+        site.run("status", code=1, says="The other site")
+        site.run("volume forget", volume)
+    lab.mirror("resolve", lab.b, "-keep", "-dir=resolved", volume)
+    files.read_all(), lab.synced(lab.b, files)
+
+
 def seeded(lab, files):
     a, b = lab.a, lab.b
     a.start(1), b.start(1)
@@ -398,5 +433,6 @@ def filer(lab, files):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror", __doc__, [manual, behind, seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
+    run_scenarios("mirror", __doc__, [manual, behind, restored_standby, lost_disks,
+                                    seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
                   lambda lab, generator: Files(lab.a, generator))

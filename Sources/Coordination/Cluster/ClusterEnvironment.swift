@@ -9,6 +9,9 @@ package import ReplicaControl
 /// ends early when its task is cancelled. The simulator has its own implementation, so this module
 /// must not read a clock or start a thread.
 package protocol ClusterEnvironment: Sendable {
+    /// What this leader knows of its mirror.
+    var siteMemory: SiteMemory { get throws(StepError) }
+
     /// Runs `body` with exclusive access to the scheduler and an unchanging view of the cluster.
     ///
     /// Afterwards the implementation must block or unblock assigns to the volumes in

@@ -177,7 +177,9 @@ final class SiteView: Sendable {
             }
             guard state.overview.state.role == .fenced else { return nil }
             let late = state.servers.values.filter { $0.site != state.overview.state }
-            return late.map(\.address.http).min().map { "\($0) has not confirmed the fence" }
+            return late.map(\.address.http).min().map {
+                "\($0) has not confirmed the fence: check that its disks can be written"
+            }
         }
     }
 

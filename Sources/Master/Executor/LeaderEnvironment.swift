@@ -59,6 +59,15 @@ final class LeaderEnvironment: ClusterEnvironment {
         try change { _ in }
     }
 
+    var siteMemory: SiteMemory {
+        get throws(StepError) {
+            guard let memory = try change({ $0.leader?.site }) else {
+                throw LeaderEnvironment.ended
+            }
+            return memory
+        }
+    }
+
     func notifyStateChanged() { shared.change { $0.stateVersion += 1 } }
 
     func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>] {

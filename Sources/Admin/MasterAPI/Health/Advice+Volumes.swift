@@ -81,9 +81,16 @@ extension Advice {
                     + ". Without a backup, give them up: "
                     + command("volume forget \(ids)")
             ]
+        if !ids.isEmpty, view.topology.catalog.site.state.role != .none {
+            options.insert(
+                "The other site has these files too: see \"A site has lost a disk\" in the manual",
+                at: 0)
+        }
         if let tiered = volumes.first(where: \.set.isTiered) {
             options.append(
-                "If the replicas of a tiered volume are lost for good, \(tiered.set.rescueFromObjects)"
+                "If the replicas of a tiered volume are lost for good, restore it: "
+                    + command("restore -dir=<backup> -replaceLost \(tiered.set.id)")
+                    + ". Without a backup, \(tiered.set.rescueFromObjects)"
             )
         }
         if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),

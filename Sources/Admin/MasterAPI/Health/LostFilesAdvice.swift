@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Master
 import Model
@@ -28,7 +29,10 @@ struct LostFilesAdvice {
         steps.append(
             "Restore the files from a backup: "
                 + advice.command("restore -dir=<backup> -overwrite <file ids>"))
-        steps.append("Without a backup, upload them again or delete them.")
+        steps.append(
+            advice.view.topology.catalog.site.state.role == .primary
+                ? "A new backup of the standby may have them, unless you delete them here."
+                : "Without a backup, upload them again or delete them.")
         return HealthIssue(
             .unreadable,
             advice.title(.filesLost, "has", "have", "files that cannot be read from any replica"),

@@ -105,22 +105,31 @@ struct PromoteCommand: Previewable {
     private func drawbacks(_ site: RemoteSite) throws -> String? {
         let status = try site.status()
         guard status.state.role == .standby else { return nil }
-        var all: [String] = []
-        do {
-            all = try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                try await cluster.seriousTroubles()
-            }
-        } catch {
-            // Only the gRPC ports have to be within reach.
-            Terminal.error(
-                "weed: warning: the health of \(site.name) was not checked: \(error)", .warning)
-        }
+        var all = troubles(of: site)
         if !status.findings.deletedVolumes.isEmpty {
             all.append(
                 "it would drop the last copy of deleted volume \(status.findings.deletedVolumes.listed(20)), "
                     + "which `weed mirror resolve -keep` gives back")
         }
         return all.isEmpty ? nil : all.joined(separator: "; ")
+    }
+
+    private func troubles(of site: RemoteSite) -> [String] {
+        do {
+            return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+                try await cluster.seriousTroubles()
+            }
+        } catch {
+            // Only the gRPC ports have to be within reach.
+            Terminal.error(
+                "weed: warning: the health of \(site.name) was not checked: \(error)", .warning)
+            return []
+        }
+    }
+
+    /// Returns what a forced promotion of this site does without.
+    private func risks(_ status: MirrorStatus, _ site: RemoteSite) -> String {
+        ([status.shortfall] + troubles(of: site)).joined(separator: "; ")
     }
 
     private func confirm(_ text: String, _ site: RemoteSite) throws {
@@ -140,7 +149,7 @@ struct PromoteCommand: Previewable {
         if isForced {
             let status = try site.statusInMirror()
             if status.state.role != .primary {
-                preview.add(site.name) { "would become the primary; \(status.shortfall)" }
+                preview.add(site.name) { "would become the primary; \(risks(status, site))" }
             }
         } else if try !LiveMirror().run({ try await switchover($0).check() }) {
             preview.add(site.name) {
@@ -155,7 +164,7 @@ struct PromoteCommand: Previewable {
         if isForced {
             let status = try site.statusInMirror()
             if status.state.role != .primary {
-                try confirm(status.shortfall, site)
+                try confirm(risks(status, site), site)
                 try LiveMirror().run { try await SiteRoles(site, $0).force() }
                 Terminal.error(
                     "weed: warning: \(status.shortfall); run `weed mirror resolve` when the other site returns",

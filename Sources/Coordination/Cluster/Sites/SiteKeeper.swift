@@ -86,6 +86,19 @@ package struct SiteKeeper: Sendable {
         _ = try await commit(new, replacing: old)
     }
 
+    /// Makes a standby's lag unknown before it gives up a volume, because no process may be there to notice.
+    static func noteLoss(_ environment: any ClusterEnvironment) async throws(StepError) {
+        let (old, now) = try environment.withState { _, map, conditions in
+            (map.catalog.site, conditions.now)
+        }
+        guard old.state.role == .standby else { return }
+        try environment.siteMemory.noteLoss(old, at: now)
+        var new = old
+        new.syncedAt = 0
+        // If a report has changed the record meanwhile, the next one stores what the memory says.
+        _ = try await environment.commit([.replaceSite(old, with: new)])[0].get()
+    }
+
     package func perform(_ request: SiteRequest) async throws(StepError) {
         // The time of the last sync may be committed in between.
         for _ in 0..<8 {

@@ -34,6 +34,8 @@ package final class SiteMemory: Sendable {
         var syncedAt: Duration?
         /// Whether `syncedAt` comes from an earlier leader, whose clock may differ.
         var isInherited = true
+        /// When the site last gave up a volume, which voids all earlier syncs.
+        var lostAt: Duration?
     }
 
     let term: UInt64
@@ -75,12 +77,18 @@ package final class SiteMemory: Sendable {
             if report.lacksOldFiles {
                 (heard.syncedAt, heard.isInherited) = (nil, false)
             } else if let synced = report.syncedAt, synced.term == term,
-                synced.time <= now.monotonic,
+                synced.time <= now.monotonic, heard.lostAt ?? synced.time <= synced.time,
                 heard.isInherited || heard.syncedAt ?? synced.time <= synced.time
             {
                 (heard.syncedAt, heard.isInherited) = (synced.time, false)
             }
             return true
+        }
+    }
+
+    func noteLoss(_ record: SiteRecord, at now: Duration) {
+        heard.withLock {
+            ($0.pair, $0.syncedAt, $0.isInherited, $0.lostAt) = (record.state.pair, nil, false, now)
         }
     }
 

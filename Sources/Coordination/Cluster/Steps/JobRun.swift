@@ -122,7 +122,11 @@ struct JobRun: Sendable {
 
     private mutating func perform(_ step: Step) async throws(StepError) {
         switch step {
-        case .record(let change): try await record(change)
+        case .record(let change):
+            if [.forget, .accept].contains(job.kind), try currentReplicas().members.isEmpty {
+                try await SiteKeeper.noteLoss(environment)
+            }
+            try await record(change)
         case .create(let servers, let preallocate, let timeout):
             try await create(on: servers, preallocate: preallocate, timeout: timeout)
         case .copy(let server, let diskType): try await copy(to: server, diskType: diskType)

@@ -86,7 +86,11 @@ struct VolumeResolver {
                 !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
         } else {
             // The file was copied long ago, so the primary has either changed it or lost it.
-            guard isDisputed, primary != nil else { return nil }
+            // A version from before the promotion is no such change, however close the two times are.
+            let isRolledBack =
+                file != nil
+                && theirs[key].map { !isAfter(theirs.time(of: $0), history.primarySince) } == true
+            guard isDisputed || isRolledBack, primary != nil else { return nil }
             wins = false
         }
         if options.keeps, wins, canCopy { return file == nil ? .deleted : .copied }

@@ -140,6 +140,24 @@ import Testing
         }
     }
 
+    @Test func aStandbyThatForgetsAVolumeWithoutAProcessClaimsNoLag() {
+        play(catching: [:]) { m, _ in
+            m.killProcesses()
+            // The primary cannot learn of the loss without a process.
+            m.ledger.hasSplit = true
+            m.b.world.machines[m.b.world.holders(of: 1)[0]].wipe()
+            try m.run(for: 2 * second)
+            m.b.world.submit(.forget, 1)
+            try m.run(for: second)
+            try m.expect(m.b.status.map { $0.lag == nil } == true)
+            m.b.world.elect(after: millisecond)
+            try m.run(for: 20 * second)
+            try m.expect(m.b.status.map { $0.lag == nil } == true)
+            m.startProcess()
+            try m.awaitSync()
+        }
+    }
+
     @Test(arguments: [false, true]) func aStandbyThatLostFilesClaimsNoLag(_ isRolledBack: Bool) {
         play(catching: [.lagSurvivesLoss: 1]) { m, _ in
             let machine = m.b.world.machines[m.b.world.holders(of: 1)[0]]
