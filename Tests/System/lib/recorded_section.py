@@ -20,7 +20,7 @@ WIDTH = 120
 
 def wording(output: str) -> list[str]:
     """The words of an output, without the ids, sizes and times that differ between runs."""
-    return re.sub(r"\S*\d\S*( (?:[kMGT]i?B|B|bytes|ms|s)\b)?", "#", output).split()
+    return re.sub(r"\S*\d\S*(\s+(?:[kMGT]i?B|B|bytes|ms|s)\b)?", "#", output).split()
 
 
 def replace_all(text: str, names: dict[str, str]) -> str:
