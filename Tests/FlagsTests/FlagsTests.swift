@@ -171,7 +171,7 @@ struct FlagsTests {
         #expect(Sample.program.usage([]) == general)
     }
 
-    @Test("whoever asks with help gets the manual, with -h or without a command a reminder")
+    @Test("help prints the manual, and -h or no command prints a summary")
     func help() throws {
         for (line, isManual) in [
             ("help serve", true), ("help serve -p", true), ("serve -h", false),

@@ -171,7 +171,7 @@ struct CommandLineClusterTests {
         #expect(run.errors.contains("cluster.json cannot be read"))
     }
 
-    @Test("a volume server takes no gRPC calls from strangers")
+    @Test("a volume server takes no gRPC calls from unlisted callers")
     func unknownPeers() async throws {
         let scratch = try Scratch()
         let server = try volume(scratch.path("v"), "127.0.0.2:1", "-whiteList=10.9.9.9")

@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 extension BlackBox {
-    /// Volumes written by us, served by the Go original, and back.
+    /// Volumes written by us, served by SeaweedFS, and back.
     @Suite(.requires(.seaweedFS)) struct GoRoundTrip {
         @Test func oursIsServedByTheOriginalAndBack() async throws {
             let weed = try SeaweedFSBinary.path

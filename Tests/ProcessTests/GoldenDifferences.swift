@@ -12,7 +12,7 @@ enum GoldenExpectation: Equatable {
     case anyOf(Set<Int>)
 }
 
-/// Where a careful server answers otherwise than the Go original did, and why.
+/// Where a careful server answers otherwise than SeaweedFS did, and why.
 struct GoldenDifference {
     /// The golden directory.
     let directory: String

@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 extension BlackBox {
-    /// Volumes written by the Go original, read in place.
+    /// Volumes written by SeaweedFS, read in place.
     @Suite struct Golden {
         static let groups = (try? GoldenGroup.all()) ?? []
 

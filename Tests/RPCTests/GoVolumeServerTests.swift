@@ -7,7 +7,7 @@ import Testing
 import ReplicaControl
 import WireMessages
 
-/// A volume server and a master of the Go original, called by us.
+/// A volume server and a master of SeaweedFS, called by us.
 @Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(3))) struct GoVolumeServerTests {
     @Test("Our calls do to its volumes what they say")
     func calls() async throws {

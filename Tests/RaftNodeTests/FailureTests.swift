@@ -119,7 +119,7 @@ import Testing
                     case 0: RaftPreface.magic + seed.bytes(Int(seed.next() % 3000))
                     case 1: Array(whole.prefix(Int(seed.next() % UInt64(whole.count))))
                     case 2: whole + seed.bytes(200)
-                    // well-formed, of a stranger: no member of this cluster
+                    // The message is well-formed, but its sender is no member of this cluster.
                     default: whole + Array(message.readableBytesView)
                     }
                 try RawConnection.send(bytes, to: cluster.ports[0])

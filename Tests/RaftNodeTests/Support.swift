@@ -214,7 +214,7 @@ final class TestCluster {
         }
     }
 
-    /// Proposes on whoever leads until it is done; an outcome unknown counts as not done.
+    /// Proposes on the leader until it is done; an outcome unknown counts as not done.
     func add(_ value: UInt64, limit: Duration = .seconds(10)) async throws {
         let start = ContinuousClock.now
         while ContinuousClock.now - start < limit {

@@ -175,7 +175,7 @@ struct BootstrapRestartTests {
         #expect(!again.has(.startCore(Sample.identity)))
     }
 
-    @Test func whoeverAsksToJoinDoesNotHeedAnEarlierRemoval() {
+    @Test func aJoiningMasterIgnoresAnEarlierRemoval() {
         var subject = Subject(
             .list(["b:2"]),
             StoredBootstrapState(

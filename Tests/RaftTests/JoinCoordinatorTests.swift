@@ -200,7 +200,7 @@ struct JoinCoordinatorTests {
         #expect(copy.responses == [.duplicate(address: "d:4")])
     }
 
-    @Test func whoeverWasRemovedSinceItAskedIsNotAddedAgain() {
+    @Test func aMasterRemovedSinceItAskedIsNotAddedAgain() {
         var office = Office()
         office.join(4, at: "d:4")
         office.probe("d:4", 4, .member)

@@ -298,7 +298,7 @@ import Testing
             expect 1 leads 3 successor 0
             expect 2 leads 3 successor 0
             crash 3
-            run 3000                   # no handover: whoever is voted for may lose
+            run 3000                   # no handover: any candidate may lose
             expect some leader
             expect 1 not handover successor 0
             expect 2 not handover successor 0

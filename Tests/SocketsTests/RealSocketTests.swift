@@ -132,7 +132,7 @@ import Testing
     }
 
     /// Connections that the system has made and nobody has accepted are served at a stop.
-    @Test func whoeverWaitsInTheBacklogIsTakenIn() async throws {
+    @Test func connectionsInTheBacklogAreAccepted() async throws {
         let loops = Loops(count: 2, name: "test")
         let dialing = Loops(count: 1, name: "clients")
         let listener = try await Listener.start(host: "127.0.0.1", port: 0, on: loops) {

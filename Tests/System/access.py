@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What a host outside the white list can do, and tokens in a running cluster: access.py [SCENARIO...]
 
-Runs in two network namespaces of its own: the servers' and a stranger's. WEED_BINARY names the binary.
+Runs in two network namespaces of its own: the servers' and an outsider's. WEED_BINARY names the binary.
 The scenarios with SeaweedFS use GO_WEED, or what tools/dev/go-original installs.
 """
 
@@ -57,9 +57,9 @@ class Answer:
 
 
 class Lab:
-    def __init__(self, directory, stranger):
-        self.directory, self.stranger, self.processes = Path(directory), stranger, {}
-        self.there = ["nsenter", "-t", str(stranger), "-n"]
+    def __init__(self, directory, outsider):
+        self.directory, self.outsider, self.processes = Path(directory), outsider, {}
+        self.there = ["nsenter", "-t", str(outsider), "-n"]
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith("WEED")} | {"HOME": directory}
 
     def place(self, name):
@@ -115,7 +115,7 @@ class Lab:
                     return http2.unpack_headers(payload)["grpc-status"], body
 
     def enter_far(self):
-        with open(f"/proc/{self.stranger}/ns/net") as namespace:
+        with open(f"/proc/{self.outsider}/ns/net") as namespace:
             assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
 
     def knows(self, server, master=NEAR):
@@ -200,7 +200,7 @@ def lost_master(lab):
 
 
 def token_holder(lab):
-    """With keys and no white list, a stranger's token reaches its own file and nothing else."""
+    """With keys and no white list, an outsider's token reaches its own file and nothing else."""
     lab.start("master", "master", "-v=2", security=KEYS)
     lab.start("near", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS)
     lab.start("far", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS, ip=FAR)
@@ -306,7 +306,7 @@ def gateways(lab):
     assert lab.http("DELETE", f"http://{LOCAL}:8333/bucket").status == 204
 
 
-def connect_stranger(process):
+def connect_outsider(process):
     while os.readlink(f"/proc/{process}/ns/net") == os.readlink("/proc/self/ns/net"):
         time.sleep(0.01)
     subprocess.run(f"ip link add near type veth peer name far netns {process}".split(), check=True)
@@ -321,12 +321,12 @@ def main(*functions):
         os.environ["GO_WEED"] = find_original(os.environ.get("GO_WEED"))[0] or ""
     if not private_network.enter():
         return skip("access", "this system does not permit network namespaces")
-    stranger = subprocess.Popen(["unshare", "--net", "sleep", "3600"])
+    outsider = subprocess.Popen(["unshare", "--net", "sleep", "3600"])
     try:
-        connect_stranger(stranger.pid)
+        connect_outsider(outsider.pid)
         for name in sys.argv[1:] or scenarios:
             with tempfile.TemporaryDirectory() as directory:
-                lab = Lab(directory, stranger.pid)
+                lab = Lab(directory, outsider.pid)
                 try:
                     scenarios[name](lab)
                 except Exception:
@@ -336,7 +336,7 @@ def main(*functions):
                     lab.close()
             print(f"access: {name}: ok", flush=True)
     finally:
-        stranger.kill()
+        outsider.kill()
 
 
 if __name__ == "__main__":

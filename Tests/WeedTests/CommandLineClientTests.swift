@@ -41,7 +41,7 @@ struct CommandLineClientTests {
         #expect(DispositionName.parse("x; \(parameter)") == saved)
     }
 
-    @Test("results are printed as the Go original prints them")
+    @Test("results are printed as SeaweedFS prints them")
     func json() {
         let stored = UploadResult(
             fileName: "ü n & <a>.html", url: "127.0.0.1:8080/6,18b0", fid: "6,18b0", size: 2)

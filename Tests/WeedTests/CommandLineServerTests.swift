@@ -12,7 +12,7 @@ struct CommandLineServerTests {
         try ServerConfiguration(Line.read(ServerCommand.self, ["server"] + flags))
     }
 
-    @Test("the defaults are those of the Go original, but durable")
+    @Test("the defaults are those of SeaweedFS, but durable")
     func defaults() throws {
         let server = try configuration("-dir=/data")
         #expect(server.volume.directories == [.init(path: "/data", maxVolumes: -1, diskType: "")])

@@ -10,7 +10,7 @@ import Volume
 
 @Suite("Command line: weed master and weed volume")
 struct CommandLineSettingsTests {
-    @Test("the defaults of weed master are those of the Go original")
+    @Test("the defaults of weed master are those of SeaweedFS")
     func masterDefaults() throws {
         let command = try Line.read(MasterCommand.self, ["master", "-mdir=/m", "-ip=10.0.0.1"])
         let (process, master) = try command.settings()
@@ -25,7 +25,7 @@ struct CommandLineSettingsTests {
         #expect(process.bind == "10.0.0.1")
     }
 
-    @Test("the defaults of weed volume are those of the Go original, but durable")
+    @Test("the defaults of weed volume are those of SeaweedFS, but durable")
     func volumeDefaults() throws {
         let command = try Line.read(VolumeCommand.self, ["volume", "-dir=/v"])
         let (process, volume) = try command.settings()

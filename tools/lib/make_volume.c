@@ -1,4 +1,4 @@
-// Writes a volume as the Go original would: DIR/VOLUME.dat, .idx (17-byte rows) and .vif with COUNT
+// Writes a volume as SeaweedFS would: DIR/VOLUME.dat, .idx (17-byte rows) and .vif with COUNT
 // needles of 100 bytes. Needle ids start at FIRST; cookie and bytes follow from the id, see `words`
 // (SplitMix64).
 #include <stdint.h>

@@ -8,7 +8,7 @@ import WireMessages
 @testable import Master
 
 @Suite struct GrowthTests {
-    /// Answers `true` once, for whoever waits.
+    /// Answers `true` once, for a waiting task.
     final class Gate: Sendable {
         private let waiting = Mutex<(open: Bool, waiters: [CheckedContinuation<Void, Never>])>(
             (false, []))

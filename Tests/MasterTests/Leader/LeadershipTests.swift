@@ -117,7 +117,7 @@ import ReplicaControl
         cluster.elect(2)
         try await two.report(servers[0].report, from: servers[0])
         #expect(try two.locations(of: id).sorted() == ["a:1", "b:1"])
-        // Whoever reads is sent to a server that is there.
+        // A reader is sent to a server that is there.
         guard case .found(let places) = two.lookUp(id) else { Issue.record("a miss"); return }
         #expect(places.map(\.url) == ["a:1"])
         // One that was here and is gone is not waited for.
@@ -209,7 +209,7 @@ import ReplicaControl
         core.start()
         await settled { asked.withLock { $0 } == 1 }
         #expect(core.masters.isMemberHost("10.0.0.3"))
-        // Whoever comes and is unknown has the name looked up anew.
+        // An unknown caller causes a new lookup of the name.
         await settled { core.masters.isMemberHost("fd00::2") }
         #expect(core.masters.isMemberHost("10.0.0.2") && core.masters.isMemberHost("10.0.0.3"))
         #expect(!core.masters.isMemberHost("10.0.0.4"))

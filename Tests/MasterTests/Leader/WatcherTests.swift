@@ -58,7 +58,7 @@ import ReplicaControl
         #expect(present.isEmpty)
     }
 
-    @Test func whoeverIsFarBehindInVolumesConnectsAnew() async throws {
+    @Test func aWatcherThatIsFarBehindReconnects() async throws {
         var watchers = Watchers()
         let slow = try join(&watchers, ClientIdentity(type: "client", address: "slow"), 1)
         let change = LocationChange(

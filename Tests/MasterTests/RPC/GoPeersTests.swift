@@ -8,7 +8,7 @@ import Testing
 @testable import Master
 @testable import MasterAPI
 
-/// Volume servers and tools of the Go original with this master.
+/// Volume servers and tools of SeaweedFS with this master.
 @Suite(.requires(.seaweedFS), .serialized) struct GoPeersTests {
     /// A running program of the original.
     private struct Program: Sendable {

@@ -4,7 +4,7 @@ import Synchronization
 
 @testable import Master
 
-/// Masters that agree because a test says so: one log in memory, and whoever the test makes the leader.
+/// Masters that agree because a test says so: one log in memory, and a leader that the test chooses.
 final class MemoryCluster: Sendable {
     enum Fault { case none, before, after }
 

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Needles
 
-/// Volumes of the Go original: read in place, changed only with the first change, and whole
+/// Volumes of SeaweedFS: read in place, changed only with the first change, and whole
 /// afterwards.
 @Suite struct LegacyTests {
     struct Manifest: Decodable {

@@ -30,7 +30,7 @@ import Testing
                 try volume.commitCompaction()
             }
             if volume.info.compactRevision != revision {
-                // whoever keeps a copy begins anew
+                // A client with a copy starts again.
                 revision = volume.info.compactRevision
                 copy = []
             }

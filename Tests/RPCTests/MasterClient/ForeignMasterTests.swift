@@ -8,7 +8,7 @@ import ReplicaControl
 import WireMessages
 
 @Suite(.timeLimit(.minutes(2))) struct ForeignMasterTests {
-    @Test("A leader is not believed to be of the cluster of whoever named it")
+    @Test("A leader is not believed to be of the cluster of the master that named it")
     func wrongLeader() async throws {
         let pair = try await HeartbeatPair(topologyID: "mine")
         pair.master.react(.respond(.with { $0.topologyID = "theirs" }))
@@ -18,7 +18,7 @@ import WireMessages
         await pair.end()
     }
 
-    @Test("Whoever names masters of another cluster than the remembered one hears of it")
+    @Test("Configured masters of another cluster are reported")
     func refusedMasters() async throws {
         let found = Mutex<ForeignMaster?>(nil)
         let memory = ClusterMemory(masters: ["127.0.0.1:1"], topologyID: "mine")
@@ -33,7 +33,7 @@ import WireMessages
         await pair.end()
     }
 
-    @Test("Whoever took the place of all its masters may take a server in")
+    @Test("A server joins masters that have replaced all of its own")
     func newCluster() async throws {
         let pair = try await HeartbeatPair(topologyID: "theirs", isOrphan: true) { _ in
             Issue.record("it is not refused")

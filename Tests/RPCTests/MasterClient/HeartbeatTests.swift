@@ -128,7 +128,7 @@ import WireMessages
         await pair.end()
     }
 
-    @Test("To the Go original, which names no cluster, the id is ip:port unless one was given")
+    @Test("To SeaweedFS, which names no cluster, the id is ip:port unless one was given")
     func ids() async throws {
         for (id, expected) in [("", ""), ("node-7", "node-7")] {
             let pair = try await HeartbeatPair(id: id)

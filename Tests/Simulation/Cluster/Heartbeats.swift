@@ -105,7 +105,7 @@ extension World {
         return true
     }
 
-    /// Whoever a new leader would name from its catalog has every acknowledged change.
+    /// Each replica that a new leader would name from its catalog has every acknowledged change.
     func checkCatalogLookup(of id: VolumeID) {
         guard let leader, let history = oracle.volumes[id], !history.isUnprotected,
             var named = leader.memberDirectories(of: id)?.map(\.id)

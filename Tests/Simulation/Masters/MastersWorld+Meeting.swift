@@ -235,7 +235,7 @@ extension MastersWorld: MeetingPlace {
         }
         if !masters[maker].isRunning { coverage.pledgesWithoutTheirMaker += 1 }
         guard masters[maker] === master, !isCalm, dice.oneIn(2) else { return }
-        // whoever it has told goes on without it
+        // The masters that it has told go on without it.
         let boot = master.boots
         after(random(1...200)) { [self] in
             guard master.boots == boot, !isCalm else { return }

@@ -59,7 +59,7 @@ extension MastersWorld {
         let old = masters[node]
         old.isDead = true
         lost = [old.id]
-        // whoever began the cluster alone must not do so again
+        // A master that created the cluster alone must not do so again.
         let isBeginner = old.peers.addresses.allSatisfy { $0 == old.address }
         let isNew = isBeginner && old.store.nodeState.phase != .blank
         addBlank(at: old.address, peers: isNew ? .list(addresses) : old.peers)

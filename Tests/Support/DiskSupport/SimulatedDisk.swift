@@ -124,7 +124,7 @@ final class SimulatedDisk: Disk {
         throw DiskError(call: call, path: path, code: outage == .gone ? ENODEV : EIO)
     }
 
-    /// Reports the cut to whoever waits for it and gives the error of the struck call.
+    /// Reports the cut to its observer and gives the error of the struck call.
     func strike(_ call: String, _ path: String) -> DiskError {
         whenCut.withLock { handler in
             defer { handler = nil }

@@ -2,7 +2,7 @@ public import Raft
 
 /// Where simulated masters dial each other, say who they are, and ask to become members.
 ///
-/// Whoever adopts it has the time, the chance and the faults; and does what the masters decide.
+/// A conforming type supplies time, randomness and faults, and does what the masters decide.
 public protocol MeetingPlace: AnyObject {
     associatedtype Node: Station
 

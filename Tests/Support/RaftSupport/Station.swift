@@ -58,7 +58,7 @@ public final class Link<Node: Station> {
     }
 }
 
-/// Whoever waits for an answer of a desk.
+/// A caller that waits for a response.
 public struct Caller {
     let id: UInt64
     let reply: (JoinResponse) -> Void

@@ -32,7 +32,7 @@ public final class ServerProcess: Sendable {
     public enum Program: Sendable, Equatable {
         /// The one under test.
         case ours
-        /// The Go original at this path.
+        /// SeaweedFS at this path.
         case seaweedFSBinary(String)
     }
 

@@ -59,7 +59,7 @@ extension VolumeConfiguration {
         }
     }
 
-    @Test func everyMethodRefusesAStrangerDespiteKeys() async throws {
+    @Test func everyMethodRefusesAnUnlistedCallerDespiteKeys() async throws {
         try await ServiceFixture.run({ $0.restrict { $0.writeTokens = keys } }) { server in
             var routes = RPCRoutes()
             VolumeRPCService(service: server.service).register(in: &routes)

@@ -13,9 +13,9 @@ import ReplicaControl
 @testable import Volume
 @testable import VolumeAPI
 
-/// Our volume server under a master of the Go original, over gRPC alone.
+/// Our volume server under a master of SeaweedFS, over gRPC alone.
 @Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(5))) struct GoMasterTests {
-    /// A master of the Go original, as a process.
+    /// A master of SeaweedFS, as a process.
     final class GoMaster: Sendable {
         let port: Int
         private let program: String

@@ -342,7 +342,7 @@ typealias Pb = VolumeServerPb_VolumeServer
         }
     }
 
-    @Test("Strangers are refused, masters are known by name")
+    @Test("Unlisted callers are refused, masters are known by name")
     func gate() async throws {
         let listed = ["10.9.9.9"]
         try await VolumeRPCTests.run(whiteList: listed, masters: ["10.9.9.8"]) { remote in

@@ -11,7 +11,7 @@ final class TightDisk: Disk {
     /// Sets the free bytes of every directory, of 1 TiB.
     func setFree(_ bytes: UInt64) { free.withLock { $0 = bytes } }
 
-    /// Makes whoever opens a data file wait until it is called again.
+    /// Blocks each opening of a data file until it is called again.
     func holdDataFiles(_ flag: Bool) { isHolding.withLock { $0 = flag } }
 
     func space(at path: String) throws(DiskError) -> (total: UInt64, available: UInt64) {
