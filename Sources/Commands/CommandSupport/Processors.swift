@@ -8,9 +8,7 @@ package enum Processors {
 
     /// The default number of event loop threads.
     package static var threads: Int {
-        let usable = count(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) {
-            try? SettingsText.read($0)
-        }
+        let usable = count(online: sysconf(Int32(_SC_NPROCESSORS_ONLN)), read: StreamedFile.text)
         return min(usable, threadLimit)
     }
 

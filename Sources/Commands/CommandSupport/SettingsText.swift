@@ -1,4 +1,3 @@
-internal import Glibc
 package import Platform
 internal import Synchronization
 
@@ -13,26 +12,9 @@ package enum SettingsText {
     /// The whole text of a file.
     package static func read(_ path: String, limit: Int = limit) throws(DiskError) -> String {
         if let text = pipes.withLock({ $0[path] }) { return text }
-        let descriptor = unsafe open(PathText.path(path), O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
-        defer { close(descriptor) }
-        var bytes: [UInt8] = []
-        var piece = [UInt8](repeating: 0, count: 16 << 10)
-        while true {
-            let count = unsafe Glibc.read(descriptor, &piece, 16 << 10)
-            if count == 0 { break }
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw DiskError(call: "read", path: path, code: errno) }
-            bytes += piece.prefix(count)
-            guard bytes.count <= limit else {
-                throw DiskError(call: "read", path: path, code: EFBIG)
-            }
-        }
+        let (bytes, isRegular) = try StreamedFile.read(path, limit: limit)
         let text = decode(bytes)
-        var status = stat()
-        if unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
-            pipes.withLock { $0[path] = text }
-        }
+        if !isRegular { pipes.withLock { $0[path] = text } }
         return text
     }
 

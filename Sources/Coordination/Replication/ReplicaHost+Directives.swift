@@ -76,8 +76,9 @@ extension ReplicaHost {
         }
         let volume = try source()
         var reply = try await environment.run(for: volume.id, isLong: false) {
-            do { return try ReplicaSource(volume: volume).respond(read.query) } catch let error
-                as NeedleError where error.isBaseUnreachable && volume.isBaseInOutage
+            do {
+                return try ReplicaSource(volume: volume).respond(read.query)
+            } catch let error as NeedleError where error.isBaseUnreachable && volume.isBaseInOutage
             {
                 // The peer must not try its other keys one by one, each of which would time out.
                 throw StepError(.unreachable, "\(error)")

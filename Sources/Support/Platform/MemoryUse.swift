@@ -27,13 +27,9 @@ public struct MemoryUse: Sendable {
     /// Blocks, and meanwhile delays threads that allocate.
     package static func trimHeap() { _ = malloc_trim(0) }
 
-    /// Returns the start of a file, with a line feed before its first line.
+    /// Returns the text of a file, with a line feed before its first line.
     private static func text(of path: String) -> String {
-        guard let file = try? PosixDisk().open(path, .read) else { return "" }
-        let text = unsafe String(unsafeUninitializedCapacity: 16 << 10) { buffer in
-            (try? unsafe file.read(into: UnsafeMutableRawBufferPointer(buffer), at: 0)) ?? 0
-        }
-        return "\n" + text
+        "\n" + (StreamedFile.text(path) ?? "")
     }
 
     /// Returns the number in the line `name: number unit`, or 0 if there is no such line.

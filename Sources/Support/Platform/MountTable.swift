@@ -16,16 +16,8 @@ package struct MountTable {
 
     /// Returns an error message if `path` is missing, and belongs on a disk that is not mounted.
     package static func refusal(toCreate path: String) -> String? {
-        func text(_ path: String) -> String? {
-            guard let file = unsafe fopen(path, "re") else { return nil }
-            defer { unsafe fclose(file) }
-            // Files in `/proc` report no size.
-            var bytes: [UInt8] = []
-            while let byte = UInt8(exactly: unsafe fgetc(file)) { bytes.append(byte) }
-            return String(decoding: bytes, as: UTF8.self)
-        }
-        guard !PosixDisk().exists(path), let wanted = text("/etc/fstab"),
-            let mounted = text("/proc/self/mounts"),
+        guard !PosixDisk().exists(path), let wanted = StreamedFile.text("/etc/fstab"),
+            let mounted = StreamedFile.text("/proc/self/mounts"),
             let point = MountTable(wanted: wanted, mounted: mounted).bareMountPoint(above: path)
         else { return nil }
         return

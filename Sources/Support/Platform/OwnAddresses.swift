@@ -29,12 +29,7 @@ public enum OwnAddresses {
 
     /// The interface of the default route; `nil` without one.
     private static var defaultInterface: String? {
-        let file = unsafe open("/proc/net/route", O_RDONLY | O_CLOEXEC)
-        guard file >= 0 else { return nil }
-        defer { close(file) }
-        var bytes = [UInt8](repeating: 0, count: 16 << 10)
-        let count = unsafe read(file, &bytes, bytes.count)
-        let text = String(decoding: bytes.prefix(max(0, count)), as: UTF8.self)
+        let text = StreamedFile.text("/proc/net/route") ?? ""
         for line in text.split(separator: "\n") {
             let fields = line.split(separator: "\t")
             if fields.count > 1, fields[1] == "00000000" { return String(fields[0]) }

@@ -1,5 +1,5 @@
 internal import CommandSupport
-internal import Glibc
+internal import Platform
 internal import Needles
 
 extension VolumeLimit {
@@ -11,12 +11,8 @@ extension VolumeLimit {
     }
 
     private static var maximumMappings: Int? {
-        let descriptor = unsafe open("/proc/sys/vm/max_map_count", O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        let capacity = 32
-        var text = [UInt8](repeating: 0, count: capacity)
-        guard unsafe read(descriptor, &text, capacity) > 0 else { return nil }
-        return Int(String(decoding: text.prefix { $0 > UInt8(ascii: " ") }, as: UTF8.self))
+        StreamedFile.text("/proc/sys/vm/max_map_count").flatMap {
+            Int($0.prefix(while: \.isNumber))
+        }
     }
 }

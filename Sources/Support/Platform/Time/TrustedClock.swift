@@ -5,13 +5,8 @@ import Synchronization
 package final class TrustedClock: Sendable {
     /// Identifies this machine until it restarts; 0 if the system does not tell.
     package static let bootID: UInt64 = {
-        let descriptor = unsafe open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return 0 }
-        defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: 36)
-        guard unsafe read(descriptor, &bytes, 36) == 36 else { return 0 }
-        let digits = bytes.filter { $0 != UInt8(ascii: "-") }.prefix(16)
-        return UInt64(String(decoding: digits, as: UTF8.self), radix: 16) ?? 0
+        let text = StreamedFile.text("/proc/sys/kernel/random/boot_id") ?? ""
+        return UInt64(text.filter { $0 != "-" }.prefix(16), radix: 16) ?? 0
     }()
 
     /// Reads the system's clocks; the monotonic one includes the time in suspend.
