@@ -97,8 +97,10 @@ def tokens(lab, _):
         plain = lab.request(server.port, f"/{fid}", Authorization="Bearer " + url.split("=")[1]).headers
         check(plain.get("cache-control") == "private" and "content-security-policy" in plain, f"a read without a query: {plain}")
     check(lab.request(lab.leader().port, "/dir/assign?maxBytes=").status == 406, "an empty limit gives an unlimited token")
+    lab.run("status")
     lab.join(closed := lab.new_server(security(lab, "closed", "false"), WHITE_LIST))
     check(put(signed(lab, limited), port=closed.port) == 401, "an outside upload needs no setting")
+    lab.run("status", code=1, says=f"{closed.address} refuses them")
 
 
 def proxies(lab, _):

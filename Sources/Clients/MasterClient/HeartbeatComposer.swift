@@ -24,8 +24,7 @@ struct HeartbeatComposer {
     private var sentProblems: [DirectoryProblem] = []
     private var sentPeerFailures: [String: String] = [:]
     private var sentKeyHashes = KeyHashes()
-    private var sentFailedReload = false
-    private var sentExpiringCertificate = false
+    private var sentSecurity = SecurityStatus()
     private var sentSavedRecords: [String: VolumeID] = [:]
     private var sentClock = ClockStatus()
     private var sentHeld: [VolumeID] = []
@@ -79,8 +78,7 @@ struct HeartbeatComposer {
         sentProblems = report.problems
         sentPeerFailures = report.peerFailures
         sentKeyHashes = report.keyHashes
-        sentFailedReload = report.hasFailedReload
-        sentExpiringCertificate = report.hasExpiringCertificate
+        sentSecurity = report.security
         sentSavedRecords = report.savedRecords
         sentClock = report.clock
         sentHeld = report.heldVolumes
@@ -135,8 +133,9 @@ struct HeartbeatComposer {
             (message.requestCount, message.errorCount) = (counts.requests, counts.errors)
             message.latencyCounts = counts.latencies
         }
-        message.isReloadFailing = report.hasFailedReload
-        message.isCertificateExpiring = report.hasExpiringCertificate
+        message.isReloadFailing = sentSecurity.hasFailedReload
+        message.isCertificateExpiring = sentSecurity.hasExpiringCertificate
+        message.takesPublicUploads = sentSecurity.takesPublicUploads
         (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
         message.isClockIndependent = sentClock.isIndependent
         return message
@@ -146,10 +145,9 @@ struct HeartbeatComposer {
         report.directorySlots != sentSlots || report.problems != sentProblems
             || report.stateVersion != sentState || report.heldVolumes != sentHeld
             || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
-            || report.keyHashes != sentKeyHashes || report.hasFailedReload != sentFailedReload
+            || report.keyHashes != sentKeyHashes || report.security != sentSecurity
             || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
             || report.savedRecords != sentSavedRecords
-            || report.hasExpiringCertificate != sentExpiringCertificate
             || report.rooms.map(\.isNearlyFull) != sentNearlyFull
     }
 

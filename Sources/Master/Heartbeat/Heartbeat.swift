@@ -104,9 +104,7 @@ struct Heartbeat: Sendable {
     /// The errors in replicating to other servers, by peer address.
     var peerFailures: [String: String]?
     var keyHashes: KeyHashes?
-    /// Whether the server's last reload of its security settings failed.
-    var hasFailedReload: Bool?
-    var hasExpiringCertificate: Bool?
+    var security: SecurityStatus?
     var clock: ClockStatus?
     /// The requests since the stream's previous heartbeat.
     var requests: RequestCounts?

@@ -95,8 +95,10 @@ struct HeartbeatReader {
                 message.reportedProblems, message.peerFailures
             )
             heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
-            heartbeat.hasFailedReload = message.isReloadFailing
-            heartbeat.hasExpiringCertificate = message.isCertificateExpiring
+            heartbeat.security = SecurityStatus(
+                hasFailedReload: message.isReloadFailing,
+                hasExpiringCertificate: message.isCertificateExpiring,
+                takesPublicUploads: message.takesPublicUploads)
             heartbeat.savedRecords = message.savedRecords
             heartbeat.clock = ClockStatus(message)
         }

@@ -29,7 +29,9 @@ extension MasterCore {
             steps.append(largest)
         }
         raise(&largest, by: &steps, toWhatIsIn: heartbeat)
-        let isUnknown = seaweedFS.map { $0.largest == nil } ?? false
+        // The disks with a lost cluster's volumes may be lost too, and a restore needs their ids.
+        let isSuccessor = known == 0 && consensus.state.predecessor != nil
+        let isUnknown = seaweedFS.map { $0.largest == nil } ?? isSuccessor
         guard largest > known || isUnknown else { return }
         let range = configuration.unknownVolumeIDs
         // SeaweedFS persists an id before it creates the volume, so a small margin is enough.
@@ -108,6 +110,8 @@ extension MasterCore {
             logger.warning(
                 "found SeaweedFS master state without a maximum volume id; \(next)",
                 metadata: ["directory": "\(seaweedFS.directory)"])
+        } else if largest == 0 {
+            logger.notice("the volumes of the lost cluster are unknown; \(next)")
         } else {
             logger.notice(
                 "found volumes that this cluster did not create, up to id \(largest); \(next)",

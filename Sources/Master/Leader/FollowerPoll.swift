@@ -4,7 +4,7 @@ internal import PeerCalls
 import Platform
 import RPC
 import Raft
-import ReplicaControl
+package import ReplicaControl
 import Synchronization
 import WireMessages
 
@@ -16,9 +16,7 @@ package final class FollowerPoll: Sendable {
     /// One follower's answer.
     package struct Report: Sendable {
         package internal(set) var address: String
-        /// Whether the last reload of its security settings failed.
-        package internal(set) var hasFailedReload = false
-        package internal(set) var hasExpiringCertificate = false
+        package internal(set) var security = SecurityStatus()
         /// Its `-mdir`; empty for a master of release 0.4 or earlier.
         var directory = ""
         /// What is wrong with its `-mdir`, if anything.
@@ -98,8 +96,10 @@ package final class FollowerPoll: Sendable {
             ?? 0
         return response.map {
             Report(
-                address: follower.http, hasFailedReload: $0.isReloadFailing,
-                hasExpiringCertificate: $0.isCertificateExpiring, directory: $0.directory,
+                address: follower.http,
+                security: SecurityStatus(
+                    hasFailedReload: $0.isReloadFailing,
+                    hasExpiringCertificate: $0.isCertificateExpiring), directory: $0.directory,
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
                 serverContacts: $0.serverContacts,
                 clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0)

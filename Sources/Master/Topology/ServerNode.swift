@@ -77,9 +77,7 @@ package struct ServerNode: ProtocolPeer {
     /// The errors in replicating to other servers, by peer address.
     private(set) var peerFailures: [String: String] = [:]
     private(set) var keyHashes = KeyHashes()
-    /// Whether the server's last reload of its security settings failed.
-    package private(set) var hasFailedReload = false
-    package private(set) var hasExpiringCertificate = false
+    package private(set) var security = SecurityStatus()
     private(set) var clock = ClockStatus()
     /// See ``ServerReport/savedRecords``.
     package private(set) var savedRecords: [String: VolumeID] = [:]
@@ -172,8 +170,7 @@ package struct ServerNode: ProtocolPeer {
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
         if let hashes = heartbeat.keyHashes { keyHashes = hashes }
-        hasFailedReload = heartbeat.hasFailedReload ?? hasFailedReload
-        hasExpiringCertificate = heartbeat.hasExpiringCertificate ?? hasExpiringCertificate
+        security = heartbeat.security ?? security
         savedRecords = heartbeat.savedRecords ?? savedRecords
         clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {

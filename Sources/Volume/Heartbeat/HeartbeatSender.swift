@@ -156,8 +156,10 @@ extension VolumeService {
         report.peerFailures = replicas.peerFailures
         report.keyHashes = KeyHashes(
             write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
-        report.hasFailedReload = configuration.access.hasFailedReload
-        report.hasExpiringCertificate = configuration.access.hasExpiringCertificate
+        report.security = SecurityStatus(
+            hasFailedReload: configuration.access.hasFailedReload,
+            hasExpiringCertificate: configuration.access.hasExpiringCertificate,
+            takesPublicUploads: policy.takesPublicUploads)
         report.savedRecords = savedRecords.reported
         (report.clock, report.site) = (clockWatch.status, replicas.site.obeyed)
         return report

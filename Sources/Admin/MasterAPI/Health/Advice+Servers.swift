@@ -9,8 +9,8 @@ import ReplicaControl
 extension Advice {
     var servers: [HealthIssue] {
         [
-            identityConflicts, writeKeyMismatches, readKeyMismatches, peerFailures, duplicates,
-            silentServers, failedDisks, damage,
+            identityConflicts, writeKeyMismatches, readKeyMismatches, closedToBrowsers,
+            peerFailures, duplicates, silentServers, failedDisks, damage,
             directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
@@ -58,6 +58,17 @@ extension Advice {
                 + "`[jwt.signing.read]` in security.toml, and send them SIGHUP.")
     }
 
+    private var closedToBrowsers: HealthIssue? {
+        let servers = view.topology.sortedServers
+        let closed = servers.filter { !$0.security.takesPublicUploads }
+        guard !closed.isEmpty, closed.count < servers.count else { return nil }
+        return HealthIssue(
+            .attention, "Only some volume servers take uploads from browsers",
+            reasons: closed.map { "\($0.url) refuses them" }.limited,
+            remedy: "Give all volume servers the same `public_uploads` under `[jwt.signing]` in "
+                + "security.toml, and send them SIGHUP.")
+    }
+
     private var peerFailures: HealthIssue? {
         let lines = PeerFailure.all(in: view.topology).map {
             "\($0.server.url) to \($0.peer.url): \($0.reason)"
@@ -80,7 +91,8 @@ extension Advice {
             remedy:
                 "That copy may have files that the served one lacks. To have it compared, move its "
                 + "files to a directory of a volume server that has no replica of the volume, which may be a "
-                + "temporary one, and restart that server. To discard it, delete its files.")
+                + "temporary one, and restart that server. Other volumes can move there, so drain a temporary "
+                + "server before you stop it. To discard the copy, delete its files.")
     }
 
     private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {

@@ -6,6 +6,7 @@ import Model
 import Pages
 import Platform
 import Raft
+import ReplicaControl
 import Synchronization
 
 /// Collects the health issues of the masters, the volume servers and the volumes.
@@ -64,8 +65,9 @@ struct HealthIssues {
     private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
         let masters =
             (core.configuration.access.hasFailedReload ? [core.advertised] : [])
-            + core.followers.reports.filter(\.hasFailedReload).map(\.address)
-        let servers = view.leader?.view.topology.sortedServers.filter(\.hasFailedReload) ?? []
+            + core.followers.reports.filter(\.security.hasFailedReload).map(\.address)
+        let servers =
+            view.leader?.view.topology.sortedServers.filter(\.security.hasFailedReload) ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
         return all.isEmpty ? [] : [.failedReload(on: all)]
     }
@@ -73,9 +75,9 @@ struct HealthIssues {
     private func expiringCertificates(_ view: ClusterView) -> [HealthIssue] {
         let own = core.configuration.access.hasExpiringCertificate ? [core.advertised] : []
         let servers =
-            view.leader?.view.topology.sortedServers.filter(\.hasExpiringCertificate) ?? []
+            view.leader?.view.topology.sortedServers.filter(\.security.hasExpiringCertificate) ?? []
         let all =
-            own + core.followers.reports.filter(\.hasExpiringCertificate).map(\.address)
+            own + core.followers.reports.filter(\.security.hasExpiringCertificate).map(\.address)
             + servers.map(\.url)
         guard !all.isEmpty else { return [] }
         return [

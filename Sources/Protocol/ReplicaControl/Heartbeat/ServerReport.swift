@@ -56,9 +56,7 @@ public struct ServerReport: Sendable, Equatable {
     /// Why the server cannot replicate writes to other servers, by their `host:port`.
     package var peerFailures: [String: String] = [:]
     package var keyHashes = KeyHashes()
-    /// Whether the server's last reload of its security settings failed.
-    package var hasFailedReload = false
-    package var hasExpiringCertificate = false
+    package var security = SecurityStatus()
     /// The volumes of the `.torn-*` and `.displaced-*` files that lie beside no data file, by path.
     package var savedRecords: [String: VolumeID] = [:]
     /// The maximum number of ``savedRecords``.

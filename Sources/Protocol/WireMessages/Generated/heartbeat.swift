@@ -78,6 +78,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var site: [UInt64] = []
     public var usesObjectStore = false
     public var isCertificateExpiring = false
+    public var takesPublicUploads = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -138,6 +139,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1070: try reader.read(&site)
         case 1080: try reader.read(&usesObjectStore)
         case 1081: try reader.read(&isCertificateExpiring)
+        case 1082: try reader.read(&takesPublicUploads)
         default: reader.keep()
         }
     }
@@ -198,6 +200,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1070, site)
         writer.write(1080, usesObjectStore)
         writer.write(1081, isCertificateExpiring)
+        writer.write(1082, takesPublicUploads)
     }
 }
 
