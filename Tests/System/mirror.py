@@ -10,6 +10,7 @@
     clocks     the standby's clocks are hours ahead or behind; needs cc
     expiry     steady uploads with a TTL, and different rules and clocks on both sites; needs cc
     dead_disk  a disk dies on each site; needs root
+    full_disk  a switchover from a primary whose disk has no byte left; needs root
     filer      SeaweedFS's filer works with the long ids after a promotion
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
@@ -82,6 +83,10 @@ class Sites(Cluster):
         self.mirror("follow", self.b, *flags)
         self.start_process()
 
+    def recorded(self, heading):
+        names = {"a1:9333": self.a.addresses, "b1:9333": self.b.addresses}
+        return RecordedSection(self.b, "mirror.md", heading, names | {"a1:8080": self.a.servers[0].address, "/disk1/weed": str(self.a.servers[0].directory)})
+
     def await_sync(self, site):
         began = time.monotonic()
 
@@ -108,7 +113,8 @@ def manual(lab, files):
     a.start(2, flags=["-defaultReplication=001", f"-metricsPort={metrics}"])
     b.start(1)
     page = (ROOT / "docs/operations/mirror.md").read_text().replace("a1:9333", a.addresses).replace("b1:9333", b.addresses)
-    follow, run, status, there, back, ask, force, listing, resolve, *detach = map(str.split, re.findall(r"^ {4,}weed (.*)", page, re.MULTILINE))
+    follow, run, status, _, there, back, ask, force, listing, resolve, *detach = map(
+        str.split, re.findall(r"^ +(?:\$ )?weed (mirror .*)", page, re.MULTILINE))
     both, deleted, *_ = upload(files, 20) + upload(files, 1, size=5 << 20)
     lab.offline(*follow, "-dryRun", says="would be the standby")
     lab.mirror("follow", a, code=1, says="not swapped")
@@ -154,6 +160,7 @@ def manual(lab, files):
     for command in detach:
         lab.offline(*command, "-dryRun", says="would leave")
         lab.offline(*command)
+    lab.offline(*status, code=1, says="not part of a mirror")
     own = [upload(Files(site, files.random), 1)[0].split(",")[1][:-8] for site in (a, b)]
     check(own[0] != own[1], "detached sites assign the same key")
     for files.cluster in a, b:
@@ -165,14 +172,36 @@ def behind(lab, files):
     lab.a.start(1), lab.b.start(1)
     upload(files, 3)
     lab.follow("-maxLag=15s")
+    lab.mirror("follow", lab.b, says="-maxLag=15s")
     lab.synced(lab.b, files)
     lab.process.kill()
     upload(files, 3)
-    with RecordedSection(lab.b, "mirror.md", "The standby is behind", {"a1:9333": lab.a.addresses, "b1:9333": lab.b.addresses}) as section:
+    with lab.recorded("The standby is behind") as section:
         section.wait(1)
+        lab.b.run("backup -dir=backup", code=1, says="standby is behind")
         lab.start_process()
         section.wait(says="is healthy")
     lab.synced(lab.b, files)
+
+
+def takeover(lab, files):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow("-maxLag=15s")
+    volume, = a.grow("pics", "-count=1")
+    files.fill(volume, 3)
+    lab.synced(b, files), lab.process.kill()
+    files.fill(volume, 1)
+    for node in a.masters + a.servers:
+        node.kill()
+    lab.start_process()
+    with lab.recorded("Take over after a disaster") as section:
+        section.wait(1), section.run(), section.run()
+    for node in a.masters + a.servers:
+        node.start()
+    with lab.recorded("Come back") as section:
+        section.wait(1, "fenced"), section.wait(), section.run(), section.wait(says="is healthy")
+    files.cluster = b
+    files.read_all(), lab.synced(a, files)
 
 
 def restored_standby(lab, files):
@@ -201,12 +230,14 @@ def lost_disks(lab, files):
     lab.a.start(1), lab.b.start(1), lab.follow()
     volume, = lab.a.grow("pics", "-count=1")
     files.fill(volume, 5), files.delete_some(0.2)
-    for site in lab.b, lab.a:
-        lab.synced(lab.b, files)
-        site.destroy(site.servers[0]), site.add(1)
-        site.run("status", code=1, says="The other site")
-        site.run("volume forget", volume)
-    lab.mirror("resolve", lab.b, "-keep", "-dir=resolved", volume)
+    lab.synced(lab.b, files)
+    lab.b.destroy(lab.b.servers[0]), lab.b.add(1)
+    lab.b.run("status", code=1, says="The other site")
+    lab.b.run("volume forget", volume)
+    lab.synced(lab.b, files)
+    lab.a.destroy(server := lab.a.servers[0]), server.directory.mkdir(), lab.a.join(server)
+    with lab.recorded("A site has lost a disk") as section:
+        section.wait(1, "The other site"), section.run(), section.run(), section.wait(says="is healthy")
     files.read_all(), lab.synced(lab.b, files)
 
 
@@ -378,11 +409,37 @@ def expiry(lab, files):
     lab.mirror("promote", b, "-yes")
 
 
-def dead_disk(lab, files):
+def can_mount(scenario):
     if not shutil.which("xfs_io") or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-        skip("mirror", "dead_disk needs root and xfs_io")
-        return
+        skip("mirror", f"{scenario} needs root and xfs_io")
+        return False
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+    return True
+
+
+def full_disk(lab, files):
+    if not can_mount("full_disk"):
+        return
+    disk = Disk(lab.base / "disk", "tmpfs")
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk.path], check=True)
+    try:
+        lab.a.start(0), lab.b.start(1)
+        lab.a.join(lab.a.new_server(f"-dir={disk.path}"))
+        upload(files, 20)
+        lab.follow()
+        lab.synced(lab.b, files)
+        subprocess.run(["cp", "--sparse=never", "/dev/zero", disk.path / "filler"], capture_output=True, check=False)
+        check(shutil.disk_usage(disk.path).free == 0, "the disk is not full")
+        lab.mirror("promote", lab.b, "-timeout=15s")
+        files.cluster = lab.b
+        upload(files, 5), files.read_all()
+    finally:
+        disk.unmount()
+
+
+def dead_disk(lab, files):
+    if not can_mount("dead_disk"):
+        return
     with contextlib.ExitStack() as stack:
         disks = {site: Disk(site.base / "disk", "ext4") for site in (lab.a, lab.b)}
         for site, disk in disks.items():
@@ -433,6 +490,6 @@ def filer(lab, files):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror", __doc__, [manual, behind, restored_standby, lost_disks,
-                                    seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, filer], Sites,
+    run_scenarios("mirror", __doc__, [manual, behind, takeover, restored_standby, lost_disks,
+                                    seeded, chunks, drawbacks, stored, elections, clocks, expiry, dead_disk, full_disk, filer], Sites,
                   lambda lab, generator: Files(lab.a, generator))

@@ -1,5 +1,6 @@
 package import ClusterClient
 import Model
+import ReplicaControl
 
 /// Whether a command can use the leader's HTTP routes for the catalog and jobs.
 package enum CatalogAccess: Sendable, Equatable {
@@ -14,6 +15,12 @@ package enum CatalogAccess: Sendable, Equatable {
 struct HealthSummary: Decodable, Sendable {
     struct Issue: Decodable { var effect, title: String? }
 
+    struct Mirror: Decodable {
+        var role: String
+        var lagSeconds, maxLagSeconds: Double?
+    }
+
+    var mirror: Mirror?
     var isLeader: Bool
     var troubles: [Issue]
     /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
@@ -91,6 +98,14 @@ extension AdminSession {
         ClientFailure(
             "the leader runs with -disableHttp, and this command needs its HTTP API: restart the "
                 + "masters without that flag, and restrict access with -whiteList")
+    }
+
+    /// Returns whether the cluster is a standby whose lag is unknown or above `-maxLag`.
+    package func isStandbyBehind() async throws(ClientFailure) -> Bool {
+        guard let mirror = try await healthSummary()?.mirror,
+            mirror.role == SiteState.Role.standby.rawValue
+        else { return false }
+        return mirror.lagSeconds ?? .infinity > mirror.maxLagSeconds ?? 0
     }
 
     /// Returns the titles of the health issues that make requests fail, or put files at risk.

@@ -214,7 +214,7 @@ final class SiteView: Sendable {
             }
             guard !members.isEmpty else {
                 return .unavailable(
-                    row, reason: "has no current replica within reach: see `weed status`")
+                    row, reason: "has no current replica within reach: see the status of that site")
             }
             guard ignoringCopies || !members.contains(where: \.entry.isBusy) else {
                 return .unavailable(row, reason: "is finishing a change")

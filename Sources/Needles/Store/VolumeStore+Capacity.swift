@@ -54,6 +54,12 @@ extension VolumeStore {
     /// The indexes of the usable directories, grouped by file system.
     package var fileSystems: [[Int]] { space.fileSystems }
 
+    /// Makes room for a small file in each directory whose disk is full; blocks.
+    package func releaseReserves() {
+        let responsive = fileSystems.joined().filter { !workers[$0].isStalled }
+        _ = finish(in: responsive) { [space] in space.gates[$0].makeRoom(for: 0) }
+    }
+
     private func readings() -> [DirectorySpace.Reading] {
         // A store with a stall timeout is called from event loops, which must not wait for a disk.
         // It uses the measurements that are taken every second.

@@ -27,9 +27,16 @@ package final class SiteService: Sendable {
         host.obey(state)
         let newest = host.site.obeyed
         guard newest != host.site.stored,
-            (try? await directories.shared.run({ [save] in save(newest) })) == true
+            (try? await directories.shared.run({ self.store(newest) })) == true
         else { return }
         host.site.noteStored(newest)
+    }
+
+    /// A full disk is a usual reason for a switchover, so the role may take the disk's reserve.
+    private func store(_ state: SiteState) -> Bool {
+        if save(state) { return true }
+        directories.store.releaseReserves()
+        return save(state)
     }
 
     /// Returns the replicas that have changed after `cursor`; the first call looks at all.

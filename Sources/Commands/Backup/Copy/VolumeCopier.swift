@@ -71,7 +71,8 @@ struct VolumeCopier {
         else { return }
         throw ClientFailure(
             "its data file on \(last.node) \(sign), so it has lost changes: see `weed restore "
-                + "-volumeId=\(info.id)`, then back it up with -full")
+                + "-volumeId=\(info.id)`, then back it up with -full. If you have copied it back from "
+                + "a mirror's other site, restore nothing, and only back it up with -full")
     }
 
     private func first(

@@ -73,7 +73,7 @@ enum MirrorCommand {
                 weed mirror status -master=b1:9333
 
                 The standby has every change that was acknowledged longer ago than the lag. The command \
-                exits with 1 for a lag above -maxLag, disputed or damaged files, or a fenced site.
+                exits with 1 for a lag above -maxLag, disputed or damaged files, a fenced site, or no mirror.
                 """, Status.init)
 
         private let admin: AdminFlags
@@ -88,7 +88,7 @@ enum MirrorCommand {
                 "role: \(status.state.role), in generation \(status.state.generation)",
                 "lag: \(status.lagText)",
             ]
-            if status.state.role == .none { lines = ["this cluster is not part of a mirror"] }
+            if status.state.role == .none { lines = ["role: none"] }
             if !findings.deletedVolumes.isEmpty {
                 lines.append(
                     "deleted on the primary, and kept for -keepDeleted: volume \(findings.deletedVolumes.listed(20))"
@@ -103,6 +103,9 @@ enum MirrorCommand {
             }
             admin.format.print(
                 lines.map(Terminal.line).joined(separator: "\n"), fields: status.write)
+            guard status.state.role != .none else {
+                throw CommandFailure("\(site.name) is not part of a mirror")
+            }
             guard concerns.isEmpty else { throw CommandFailure("the mirror is not healthy") }
         }
     }
@@ -137,6 +140,8 @@ struct PeerFlag: Sendable {
 
 /// A length of time as a flag value, such as `90s` or `24h`; a bare number is in seconds.
 struct Period: FlagValue, Sendable {
+    static let advice = "Write a time such as 90s, 10m, 24h or 7d."
+
     let seconds: UInt64
 
     private init(seconds: UInt64) { self.seconds = seconds }
@@ -148,7 +153,7 @@ struct Period: FlagValue, Sendable {
     }
 
     init(_ flags: FlagReader, _ name: String, default seconds: UInt64, _ help: String) {
-        flags.advise(on: name, "Write a time such as 90s, 10m, 24h or 7d.")
+        flags.advise(on: name, Period.advice)
         self = flags.value(name, default: Period(seconds: seconds), help)
     }
 

@@ -23,14 +23,17 @@ struct FollowCommand: Previewable {
 
     private let admin: AdminFlags
     private let peer: PeerFlag
-    private let maxLag: Period
+    private let maxLag: Period?
     private let isSeeded: Bool
 
     init(_ flags: FlagReader) {
         (admin, peer) = (AdminFlags(flags, isDestructive: true), PeerFlag(flags))
-        maxLag = Period(
-            flags, "maxLag", default: SiteRecord.defaultMaxLagSeconds,
-            "The lag above which both sites are unhealthy.")
+        flags.advise(on: "maxLag", Period.advice)
+        maxLag = flags.optional(
+            "maxLag",
+            "The lag above which both sites are unhealthy; "
+                + "\(UnitScale.seconds.text(SiteRecord.defaultMaxLagSeconds)) for a new mirror."
+        )
         isSeeded = flags.commandLineOnly {
             $0.isOn("seeded", "This cluster holds a restored backup of the primary.")
         }
@@ -38,31 +41,36 @@ struct FollowCommand: Previewable {
 
     func check() throws {
         _ = try peer.site()
-        guard maxLag.seconds > 0 else { throw UsageError("-maxLag must be at least 1s") }
+        guard maxLag?.seconds != 0 else { throw UsageError("-maxLag must be at least 1s") }
     }
 
-    private func follow(isDryRun: Bool) throws -> SiteOverview {
-        try LiveMirror().run {
+    /// Returns the site's overview from before, and the `-maxLag` that applies.
+    private func follow(isDryRun: Bool) throws -> (before: SiteOverview, maxLag: String) {
+        let status = try RemoteSite(admin.masters).status()
+        let seconds =
+            maxLag?.seconds
+            ?? (status.state.role == .standby
+                ? status.maxLagSeconds : SiteRecord.defaultMaxLagSeconds)
+        let before = try LiveMirror().run {
             try await SiteRoles(RemoteSite(admin.masters), $0).follow(
-                peer.site(), maxLag: maxLag.seconds, isSeeded: isSeeded, isDryRun: isDryRun)
+                peer.site(), maxLag: seconds, isSeeded: isSeeded, isDryRun: isDryRun)
         }
+        return (before, UnitScale.seconds.text(seconds))
     }
 
     func preview(_ preview: Preview) throws {
         preview.add(admin.masters.argument) {
-            _ = try follow(isDryRun: true)
-            return
-                "would be the standby of \(try peer.site().name), with -maxLag=\(maxLag.argument)"
+            let maxLag = try follow(isDryRun: true).maxLag
+            return "would be the standby of \(try peer.site().name), with -maxLag=\(maxLag)"
         }
     }
 
     func run() throws {
-        let (before, site, primary) = (
-            try follow(isDryRun: false), RemoteSite(admin.masters), try peer.site().name
-        )
+        let (before, maxLag) = try follow(isDryRun: false)
+        let (site, primary) = (RemoteSite(admin.masters), try peer.site().name)
         try site.print(
             """
-            \(site.name) is the standby of \(primary), with -maxLag=\(maxLag.argument)
+            \(site.name) is the standby of \(primary), with -maxLag=\(maxLag)
             Its volumes get replication \(before.defaultReplication), unless its own rules say otherwise.
             Keep this running: weed mirror run -master=\(site.name.shellWord) -peer=\(primary.shellWord)
             """, as: admin.format)

@@ -54,7 +54,9 @@ extension MirrorStatus {
         }
         guard isBehind else { return all }
         let pending =
-            "\(Quantity.count(findings.pendingCount, "volume")) to copy: \(findings.pendingVolumes.prefix(8).listed())"
+            "\(Quantity.count(findings.pendingCount, "volume")) to copy"
+            + (findings.pendingCount > 8 ? ", such as " : ": ")
+            + findings.pendingVolumes.prefix(8).listed()
         return all + [
             MirrorConcern(
                 title: lag == nil
