@@ -139,7 +139,7 @@ public final class Volume: Sendable {
         var tally: DigestTally? { didSet { signal?.raise() } }
 
         /// Whether the index on disk is out of date.
-        var needsCheckpoint: Bool { end > watermark || damage.saved != savedDamage }
+        var needsCheckpoint: Bool { end > watermark || damageToSave != savedDamage }
 
         /// All entries that are not in the index yet: `flushing` merged with `recent`.
         var unindexed: RecentMap {

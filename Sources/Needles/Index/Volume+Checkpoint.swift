@@ -53,7 +53,7 @@ extension Volume {
             let flushing = state.unindexed
             state.flushing = flushing
             state.recent = state.recent.successor
-            state.savedDamage = state.damage.saved
+            state.savedDamage = state.damageToSave
             return (state, flushing)
         }
         let generation = snapshot.generation

@@ -7,6 +7,9 @@ internal import Model
 struct DamageList: Sendable {
     /// What the index keeps of a list.
     struct Saved: Sendable, Equatable {
+        /// No record has this offset, so it marks a file that an object store has returned changed.
+        static let changedObject: UInt64 = 0
+
         var offsets: [NeedleKey: UInt64] = [:]
         var isTruncated = false
     }

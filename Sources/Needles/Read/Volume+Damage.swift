@@ -223,6 +223,16 @@ extension Volume.State {
         return isChanged
     }
 
+    /// The damage list, and the files in changed objects, which no scrub would find again.
+    var damageToSave: DamageList.Saved {
+        var saved = damage.saved
+        for key in generation.data.thin?.base.watch?.changedKeys ?? []
+        where saved.offsets[key] == nil && saved.offsets.count + 1 < Volume.listedDamagedFiles {
+            saved.offsets[key] = DamageList.Saved.changedObject
+        }
+        return saved
+    }
+
     /// Reloads the damage list of the last checkpoint, omitting files that are now intact.
     ///
     /// Errors are ignored, because a later read or scrub finds the damage again.
@@ -230,6 +240,10 @@ extension Volume.State {
         savedDamage = (try? builder.index.damagedRecords()) ?? DamageList.Saved()
         if savedDamage.isTruncated { damage.markTruncated() }
         for (key, offset) in savedDamage.offsets.sorted(by: { $0.key < $1.key }) {
+            if offset == DamageList.Saved.changedObject {
+                builder.data.thin?.base.watch?.note(key, isIntact: false)
+                continue
+            }
             guard let entry = try? builder.entry(key), entry.offset == offset, !entry.isDeleted
             else { continue }
             let isCheap = entry.size <= Self.reverifiedBytes && !builder.data.isInBase(entry)
