@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Checks that new masters go on with a stale replica alone only if the operator confirms it, and that a merge then restores the files.
+"""Checks new masters that replace lost ones.
+
+    stale_replica_alone   they go on with a stale replica only if the operator confirms it, and a merge then restores the files
+    only_an_empty_disk    they reuse no volume id, although no volume is left to show which ones were taken
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
-import contextlib
-import random
 import shutil
 import sys
 from pathlib import Path
@@ -13,10 +14,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
-from cells import Fault, check
+from cells import check
 from checked_files import Files
-from local_cluster import Cluster
-from harness import Scratch, base_parser, fail, find_weed, say, seeded
+from local_cluster import run_scenarios
 
 
 def stale_replica_alone(cluster, files):
@@ -50,16 +50,27 @@ def stale_replica_alone(cluster, files):
     files.read_all()
 
 
-def main():
-    options = base_parser(__doc__.splitlines()[0]).parse_args()
-    weed, seed = find_weed(options.weed), seeded(options.seed, "lost-masters")
-    with contextlib.closing(Cluster(weed, Path(Scratch(options, "lost-masters").path).resolve() / "cluster", timeout=120)) as cluster:
-        try:
-            stale_replica_alone(cluster, Files(cluster, random.Random(seed)))
-        except (Fault, OSError) as fault:
-            fail(f"{fault}\n" + "\n".join(f"--- {node.name}\n{node.log(4)}" for node in cluster.nodes))
-    say("a stale replica alone needs confirmation")
+def only_an_empty_disk(cluster, files):
+    cluster.start(1)
+    (volume,), (master,), (server,) = cluster.grow("pics", "-count=1"), cluster.masters, cluster.servers
+    files.fill(volume, 5)
+    cluster.run("backup -dir=backup")
+    cluster.stop(server)
+    (second := cluster.base / "second").mkdir()
+    server.words.append(f"-dir={server.directory},{second}")
+    cluster.join(server)
+    cluster.wait("the second disk", (second / "cluster.json").exists)
+    cluster.destroy(server), cluster.join(server)
+    cluster.wait("the advice", lambda: cluster.run("status", code=1, says="take it out of `-dir`"))
+    cluster.stop(server), server.directory.mkdir(), master.kill()
+    shutil.rmtree(master.directory)
+    master.start(), cluster.join(server)
+
+    cluster.wait("an upload", lambda: files.add("collection=pics", b"after the loss"))
+    cluster.run("status", code=1, says="are missing")
+    cluster.run("restore -dir=backup -replaceLost")
+    files.read_all(), cluster.settle(0)
 
 
 if __name__ == "__main__":
-    main()
+    run_scenarios("lost-masters", __doc__, [stale_replica_alone, only_an_empty_disk], prepare=Files)

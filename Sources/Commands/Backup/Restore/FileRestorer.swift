@@ -9,6 +9,8 @@ struct FileRestorer: Sendable {
         /// The file is absent from the cluster (`missing`) or differs from the backup (`changed`),
         /// and was not restored.
         case missing, changed
+        /// The cluster has another file, with another cookie, under the same key.
+        case keyInUse
         /// The backup has no usable version of the file.
         case expired, damaged
         case failed(String)
@@ -92,17 +94,18 @@ struct FileRestorer: Sendable {
             // If damage to the backup may have destroyed a newer version of the file, do not
             // overwrite the cluster's version.
             guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
+            for case .there(let cookie, _, _) in differing.map(\.found)
+            where cookie != needle.cookie {
+                return .keyInUse
+            }
             guard isMissing ? options.addsMissing : options.overwrites else {
                 return isMissing ? .missing : .changed
             }
-            // A different cookie means that the key belongs to another file. Never overwrite it.
-            for case .there(let cookie, _, _) in differing.map(\.found)
-            where cookie != needle.cookie {
-                return .changed
-            }
             try await prepare()
             if options.isDryRun { return .restored }
-            guard try await send(file, to: node) else { return .changed }
+            guard try await send(file, to: node) else {
+                return options.overwrites ? .keyInUse : .changed
+            }
             guard let other = try await differences(from: needle).first else { return .restored }
             return .failed("it was written, but \(other.node.http) does not return it")
         } catch {

@@ -67,12 +67,10 @@ struct NamedFiles {
         case .same:
             try await restoreChunks()
             return hasWritten
+        case .keyInUse: throw ClientFailure("its key belongs to another file")
         case .changed:
             throw ClientFailure(
-                run.options.overwrites
-                    ? "its key belongs to another file"
-                    : "it was changed since the backup, or is damaged: pass -overwrite to replace it"
-            )
+                "it was changed since the backup, or is damaged: pass -overwrite to replace it")
         case .failed(let text): throw ClientFailure(text)
         case .missing, .expired: throw ClientFailure("its TTL has run out")
         }

@@ -132,7 +132,9 @@ package struct RestoreRun {
         // concurrent client write.
         var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
-        if !isNew, row.awaitsReplicas, tally[.restored] + tally[.missing] + tally[.changed] == 0 {
+        if !isNew, row.awaitsReplicas,
+            [.restored, .missing, .changed, .keyInUse].allSatisfy({ tally[$0] == 0 })
+        {
             if options.isDryRun { return "would get its missing replicas" }
             try await installer.complete(row, as: row.info.replication)
             row = try await target.requireVolume(row.volume)
@@ -153,11 +155,10 @@ package struct RestoreRun {
     private func problems(_ tally: FileRestorer.Tally) -> [String] {
         let kinds: [(FileRestorer.Outcome, String, String)] = [
             (.missing, "deleted or lost since the backup", ": -missing puts them back"),
+            (.changed, "changed since the backup, or damaged", ": -overwrite replaces them"),
             (
-                .changed, "changed since the backup, or damaged",
-                options.overwrites
-                    ? ": their keys belong to other files, so restore into an empty cluster"
-                    : ": -overwrite replaces them"
+                .keyInUse, "not restored",
+                ": their keys belong to other files, so restore into an empty cluster"
             ),
             (.damaged, "damaged in the backup", ""),
         ]

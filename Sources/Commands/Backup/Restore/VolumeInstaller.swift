@@ -159,7 +159,7 @@ struct VolumeInstaller {
             case .allFiles:
                 guard replica.files ?? .max <= volume.image.fileCount else { continue }
                 let tally = try await restorer.restoreAll()
-                if tally[.missing] + tally[.changed] == 0 { return node }
+                if tally[.missing] + tally[.changed] + tally[.keyInUse] == 0 { return node }
             }
         }
         guard let other = replicas.first else { return nil }
