@@ -21,11 +21,16 @@ struct PlacementCandidate: Sendable, Hashable {
     /// How many more full volumes the server's disks have space for; `nil` if it does not say.
     var room: Double?
 
+    /// How much the server can take, by its slots and its space, in 65,536ths of a volume.
+    fileprivate var share: Int {
+        free > 0 ? max(1, Int(min(Double(free), room ?? .infinity, 0x1p24) * 0x1p16)) : 0
+    }
+
     /// The server's weight in the random choice.
     ///
-    /// It is the number of free slots, divided by 8 for each volume in `taken`, so that a batch of
-    /// volumes is spread over the servers.
-    fileprivate var weight: Int { free > 0 ? max(1, free >> min(3 * taken, 60)) : 0 }
+    /// It is the `share`, divided by 8 for each volume in `taken`, so that a batch of volumes is
+    /// spread over the servers.
+    fileprivate var weight: Int { free > 0 ? max(1, share >> min(3 * taken, 60)) : 0 }
 
     /// The server's line in a ``PlacementRefusal``.
     fileprivate var line: String { state.isEmpty ? "\(url) has room for \(max(0, free))" : state }
@@ -35,23 +40,25 @@ struct PlacementCandidate: Sendable, Hashable {
 ///
 /// For replication `xyz`, the first replica and z more go to distinct servers of one rack, y to
 /// distinct other racks of that data center, and x to distinct other data centers. The choice is
-/// random, weighted by free slots, and favors servers not chosen before. Within a rack, replicas
+/// random, weighted by free space, and favors servers not chosen before. Within a rack, replicas
 /// go to different hosts if possible. If a valid placement exists, one is found.
 ///
-/// Slots say little about space, so chance could leave the last space in too few places for a
-/// volume. A server, rack or data center that is about to be left alone with it is always chosen.
+/// Chance could leave the last space in too few places for a volume. So a server, rack or data
+/// center that is about to be left alone with it is always chosen.
 struct Placement {
     private struct Rack {
         let name: String
         var servers: [PlacementCandidate]
         var free: [PlacementCandidate] { servers.filter { $0.free > 0 } }
         var slots: Int { servers.reduce(0) { $0 + max(0, $1.free) } }
+        var share: Int { servers.reduce(0) { $0 + $1.share } }
     }
 
     private struct Center {
         let name: String
         var racks: [Rack]
         var slots: Int { racks.reduce(0) { $0 + $1.slots } }
+        var share: Int { racks.reduce(0) { $0 + $1.share } }
         var hasFree: Bool { racks.contains { $0.slots > 0 } }
     }
 
@@ -126,21 +133,21 @@ struct Placement {
                 let crowds = others.map { other in inRack.count { $0.host == other.host } }
                 let least = crowds.min()
                 let apart = zip(others, crowds).filter { $1 == least }.map(\.0)
-                inRack += Placement.pick(1, of: apart, random: &random, weight: \.free)
+                inRack += Placement.pick(1, of: apart, random: &random, weight: \.share)
             }
             chosen = inRack.map(\.key)
         }
         var racks = center.racks
         racks.remove(at: main.rack)
         racks = Placement.pick(
-            Int(replication.otherRacks), of: racks, random: &random, weight: \.slots)
+            Int(replication.otherRacks), of: racks, random: &random, weight: \.share)
         for rack in racks {
             chosen += Placement.pick(1, of: rack.free, random: &random, weight: \.weight).map(\.key)
         }
         var others = centers
         others.remove(at: main.center)
         others = Placement.pick(
-            Int(replication.otherDataCenters), of: others, random: &random, weight: \.slots)
+            Int(replication.otherDataCenters), of: others, random: &random, weight: \.share)
         for center in others {
             let servers = center.racks.flatMap(\.free)
             chosen += Placement.pick(1, of: servers, random: &random, weight: \.weight).map(\.key)

@@ -69,6 +69,20 @@ import Testing
         #expect((stranded == 0) == isReported)
     }
 
+    @Test(arguments: [0, 1, 10, 100] as [UInt8])
+    func aSmallDiskGetsFewVolumesDespiteEqualSlots(_ stored: UInt8) throws {
+        let servers = [10, 100, 100, 100].enumerated().map { number, room in
+            Candidate(
+                key: ServerKey(number), url: "s\(number)",
+                dataCenter: stored == 100 ? "d\(number)" : "d",
+                rack: stored == 10 ? "r\(number)" : "r", free: 200, room: Double(room))
+        }
+        let placement = Placement(servers, replication: ReplicaPlacement(stored: stored))
+        var random = SeededGenerator(seed: 1)
+        let chosen = try (0..<1000).flatMap { _ in try placement.choose(random: &random) }
+        #expect((1...6).contains(chosen.count { $0 == 0 } * 100 / chosen.count))
+    }
+
     private static func randomServers(_ random: inout SeededGenerator) -> [PlacementCandidate] {
         var servers: [PlacementCandidate] = []
         for center in 0..<Int.random(in: 1...4, using: &random) {
