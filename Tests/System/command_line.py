@@ -26,7 +26,7 @@ import skips  # noqa: E402
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 TIMEOUT = 60
 COMPLETIONS = {
-    "weed sta": "weed status",
+    "weed statu": "weed status",
     "weed volume list -master=localhost:9333 -sta": "weed volume list -master=localhost:9333 -state",
     "weed volume delete 3 -ye": "weed volume delete 3 -yes",
     "weed volume list -state=mi": "weed volume list -state=missing",

@@ -166,6 +166,11 @@ def unplaced(lab, files):
     metrics = lab.request(port, "/metrics").body.decode()
     for name in "", "pics":
         check(f'\nweed_assigns_without_volume_total{{collection="{name}"}} 1\n' in metrics, "the refused assigns are miscounted")
+    lab.grow("old", "-count=1")
+    lab.run("collection set old -replication=001", says=(command := "volume replication 001 -collection=old"))
+    lab.run(command)
+    check("warning" not in lab.run("collection set old -replication=001"), "the warning stays")
+    lab.run("drain -timeout=10", lab.servers[0].address, code=1, says="weed: waiting: ")
 
 
 def secure(lab, files):

@@ -155,6 +155,7 @@ def changed(lab, files):
     a.stop(server := a.servers[0]), a.join(server)
     for fid in victims:
         check((status := files.request("GET", fid).status) == 503, f"{fid}: {status}")
+    server.terminate(), a.stop(server), a.join(server)
     with recorded(a, "Objects are missing or changed") as section:
         section.wait(1, "changed")
         a.run("volume decode", volume, code=1), a.run("backup -dir=backup", code=1)
@@ -273,6 +274,26 @@ def mirror(lab, files):
         a.run("volume decode", early), a.run("tier prune -yes", says="deleted 1")
     files.delete_some(0.2), lab.synced(a, files)
     files.read_all()
+    b.destroy(b.servers[0]), b.add(1)
+    b.run("status", code=1, says=f"volume forget {early} {late}")
+    b.run("volume forget", early, late), lab.mirror("resolve", a, "-keep", "-dir=resolved")
+    files.read_all()
+
+
+def small_standby(lab, files):
+    """The copies count as new, so only the filling disk makes the standby tier them."""
+    a, b = lab.a, lab.b
+    with disks(b, 1) as made:
+        if not made:
+            return
+        subprocess.run(["fallocate", "-l", str(shutil.disk_usage(made[0].path).free - (70 << 20)), made[0].path / "other"], check=True)
+        lab.start_gateway(), a.start(1), b.start(0, flags=["-volumeSizeLimitMB=8"])
+        b.join(b.new_server(f"-dir={made[0].directory}", "-minFreeSpace=10MiB"))
+        b.run("collection set pics -tierAfter=180d")
+        for volume in a.grow("pics", "-count=20"):
+            files.fill(volume, 5, 1 << 20)
+        lab.follow(), lab.synced(b, files)
+        b.wait("the note", lambda: b.run("status", says="-tierAfter"))
 
 
 def tools(lab, files):
@@ -320,7 +341,7 @@ def garage(lab, files):
 
 if __name__ == "__main__":
     if PEER.exists():
-        run_scenarios("tier", __doc__, [manual, stored, changed, outage, other_bucket, rescue, dead_disk, full, mirror, tools, garage], Lab,
+        run_scenarios("tier", __doc__, [manual, stored, changed, outage, other_bucket, rescue, dead_disk, full, mirror, small_standby, tools, garage], Lab,
                       lambda lab, generator: Files(lab.a, generator))
     else:
         skip("tier", "the store is SeaweedFS (tools/dev/go-original)")

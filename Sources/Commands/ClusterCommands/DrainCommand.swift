@@ -218,7 +218,13 @@ struct DrainCommand: Previewable {
             printRemarks()
             guard drain.state == .running || blocked < timeout else { break }
             let start = ContinuousClock.now
-            if Terminal.showsStatus { await show(drain, in: bar, client) }
+            if Terminal.showsStatus {
+                await show(drain, in: bar, client)
+            } else if let error = drain.error, blocked >= .seconds(5),
+                remarks.insert(error).inserted
+            {
+                Terminal.error("weed: waiting: \(Terminal.line(error))")
+            }
             let found = try await client.ask(
                 MoveReports.Drains.self, "GET", "/vol/drains", place.parameters,
                 retriesUnreachable: true

@@ -32,6 +32,8 @@ enum Excuse: String, CaseIterable {
     case lostJournal = "Lost journal"
     /// SeaweedFS's shards had too little parity left to restore the file.
     case damagedShards = "Damaged shards"
+    /// A forced decode has given the file up, and the store still denied having it at the last check.
+    case deniedObject = "Denied object"
 
     /// The excuses that `docs/design/lost-changes.md` lists, in its order.
     static let documented = Array(allCases.prefix { $0 != .noCurrentMember })
@@ -48,7 +50,8 @@ enum Excuse: String, CaseIterable {
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
         case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
-        case .damagedTail, .failedChange, .lostRange, .restoredCatalog, .shardsDeletedMeanwhile:
+        case .damagedTail, .deniedObject, .failedChange, .lostRange, .restoredCatalog,
+            .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.
         case .staleTail: 0

@@ -20,6 +20,25 @@ import Testing
         }
     }
 
+    @Test func aReplacedDiskGetsItsShardsBackBeforeNewOnes() {
+        World.play(
+            disks: [[Self.ssd, Self.ssd, Self.ssd]], seeds: 1...1, repairDelay: .seconds(20),
+            hasErasure: true
+        ) { world in
+            let (old, new) = (try world.makeVolume(0, on: [0]), try world.makeVolume(0, on: [1]))
+            try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: old)
+            world.machines[2].wipe()
+            world.machines[2].start()
+            try world.run(for: 2 * second)
+            try world.setRule([.encodeAfter: "1s", .shards: "4+2"])
+            try world.run(for: 10 * second)
+            try world.expect(world.shards[new].files.isEmpty, "no encode before the repair")
+            try world.expect(world.rules?.report(of: new).obstacle != nil, "an obstacle")
+            try world.wait(for: "the encode") { world.shards[new].files.count == 6 }
+            try world.expect(world.shards[old].files.count == 6, "the repair")
+        }
+    }
+
     @Test func noMemberMovesUnlessAllCanWithinTheirDataCenter() {
         World.play(disks: [[Self.ssd, Self.both], [], [Self.hdd, Self.hdd]], seeds: 1...1) {
             world in

@@ -128,6 +128,8 @@ final class History {
         var current: [Operation] = []
         /// When a record of it was last damaged.
         var damagedAt: Ticks?
+        /// The bases in which a forced decode has given the file up.
+        var forfeitedBases: [EncodingID] = []
         /// Why a damaged record may turn out to be a superseded version, once it is repaired.
         var unread: Excuse?
     }

@@ -74,6 +74,8 @@ enum Plant: String, CaseIterable, Sendable {
     case successor
     /// The gate's comparison finds nothing.
     case gate
+    /// Any member that returns late counts as having the content with which the others went on.
+    case resumption
     /// The gate's comparison overlooks deletes.
     case uniqueDeletes
     /// Former members keep their roles when no member vouches.
@@ -228,7 +230,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .sections: [1, 2, 6]
         case .repair: [4]
         case .digest: [5]
-        case .successor, .gate: [7]
+        case .successor, .gate, .resumption: [7]
         case .roles: [5, 7]
         case .probe: [8]
         // A decoded volume breaks no invariant, so the script has to notice it.

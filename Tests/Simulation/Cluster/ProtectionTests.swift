@@ -1,5 +1,6 @@
 import Allocation
 import Model
+import Needles
 import ReplicaControl
 import Testing
 
@@ -68,6 +69,38 @@ import Testing
             try world.expect((job?.state == .done) == isAllowed, "another answer")
             try world.expect(
                 world.holders(of: id).count == (isAllowed ? 2 : 3), "a lasting setting")
+        }
+    }
+
+    @Test func anOutageOfOneOfThreeServersSparesTheSmallOneAndTheSetting() {
+        play(servers: 3) { world, leader, id in
+            world.machines[0].sizes = [0]
+            world.machines[0].leave(100 << 10, in: 0)
+            world.machines[2].stop()
+            try world.run(for: 10 * second)
+            try world.perform(.repair, for: id)
+            let holders = leader.shards(of: id).map(\.server.key)
+            let counts = (0...1).map { number in holders.count { $0 == world.key(number) } }
+            try world.expect(counts == [2, 4], "no further shard on the small server: \(counts)")
+            let health = try #require(world.health(of: id))
+            let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+            let commands = health.issues.flatMap { remedies.commands(for: $0, of: health) }
+            try world.expect(commands == [], "no command, but \(commands)")
+        }
+    }
+
+    @Test func aCopySparesAnEmptyServerThatItWouldFill() {
+        World.play(racks: [3], seeds: 1...1) { world in
+            world.oracle.padding = 14_000
+            let ids = try [0, 2].map { try world.makeVolume(0, on: [$0]) }
+            let size = world.machines[0].server?.volumes[ids[0]]?.info.size ?? 0
+            for (number, room) in [(1, size * 6 / 5), (2, size * 10)] {
+                world.machines[number].sizes = [0]
+                world.machines[number].leave(room, in: 0)
+            }
+            try world.run(for: 6 * second)
+            try world.perform(.setReplication(ReplicaPlacement(stored: 1)), for: ids[0])
+            try world.waitForOrder(ids[0], on: [0, 2])
         }
     }
 

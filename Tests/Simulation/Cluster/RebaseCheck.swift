@@ -28,6 +28,9 @@ struct RebaseCheck {
         // The server may die just after the switch.
         for key in forfeited {
             server.world.oracle.volumes[id]?.keys[key].damagedAt = server.world.now
+            if let base = volume.base {
+                server.world.oracle.volumes[id]?.keys[key].forfeitedBases.append(base.id)
+            }
             server.world.losses.ledger.release(key, of: id)
         }
     }

@@ -11,6 +11,38 @@ import Testing
 
 /// Replicas from the past, which must neither win over current ones nor lose changes of their own.
 @Suite(.serialized) struct RestoredDiskTests {
+    @Test(arguments: [1, 2])
+    func aMemberThatIsLateAfterAPowerCutNeedsNoOperator(others: Int) {
+        World.play(racks: [3], repairDelay: .seconds(10)) { world in
+            let id = try world.makeVolume(UInt8(others), on: Array(0..<others) + [2])
+            for machine in world.machines { machine.cutPower() }
+            for number in 0...1 { world.machines[number].start() }
+            try world.run(for: 40 * second)
+            try world.delete(0, in: id, on: 0)
+            try world.put(1, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            world.machines[2].start()
+            try world.waitForOrder(id, on: Array(0...others))
+            try world.expect(world.contents(id, on: others) == wanted, "the later changes")
+        }
+    }
+
+    @Test func aLateMemberKeepsWhatTheRestoredOnesLack() {
+        World.play(racks: [3], repairDelay: .seconds(10), catching: [.resumption]) { world in
+            let id = try world.makeVolume(1, on: [0, 2])
+            world.machines[0].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 2)
+            world.machines[2].cutPower()
+            try world.restoreSnapshot(on: 0)
+            try world.run(for: 40 * second)
+            world.machines[2].start()
+            try world.run(for: 20 * second)
+            try world.expect(world.contents(id, on: 2) == wanted, "the overwrite")
+            try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "its report")
+        }
+    }
+
     /// The snapshot is taken while the server runs, so only the vacuum's own epoch tells it apart.
     @Test func aRestoredMemberDoesNotReviveVacuumedDeletes() {
         World.play(racks: [2], catching: [.outdatedMember]) { world in

@@ -49,6 +49,10 @@ extension Server {
             }
             do throws(StepError) {
                 var reply = try await host.perform(directive)
+                if world.plant == .resumption, world.leader?.scheduler.running[id]?.kind == .compare
+                {
+                    reply.digest = world.leader?.scheduler.resumptions[id]?.digest
+                }
                 reply.status = world.planted(reply.status, of: id, at: self)
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
                 respond(.success(reply))

@@ -239,15 +239,15 @@ extension World {
                 && !history.keys[key].current.contains { $0.hasEffect && $0.number != number }
                 && history.isPromised(key) && oracle.allows(content, key: key, in: history)
             guard isUnique || isLastIntact else { continue }
-            // The ledger judges a change that a restored disk has left only in an unfinished copy.
             if row[directory] == .joining, history.lastRollback > oracle.operations[number].ended {
+                apply(.unfinishedCopy, toKey: key, of: id)
                 continue
             }
-            // A forced decode has given the file up, and the store denied having it once more.
-            if let base = server.volumes[id]?.base, base.kind == .objects,
-                server.readings[id]?.places[key] != nil, row.encodings.retired.contains(base.id),
-                tier?.bucket.lastDenial ?? -1 >= verifiedAt, !isUnique
+            if !isUnique, let base = server.readings[id]?.places[key]?.encoding,
+                history.keys[key].forfeitedBases.contains(base.id),
+                tier?.bucket.denials[base.id] ?? -1 >= verifiedAt
             {
+                apply(.deniedObject, toKey: key, of: id)
                 continue
             }
             fail(3, "\(name) deletes volume \(id) with the last copy of file \(number), key \(key)")

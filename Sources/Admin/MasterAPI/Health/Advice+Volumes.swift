@@ -81,10 +81,19 @@ extension Advice {
                     + ". Without a backup, give them up: "
                     + command("volume forget \(ids)")
             ]
-        if !ids.isEmpty, view.topology.catalog.site.state.role != .none {
+        let incomplete = view.topology.sortedServers.filter {
+            $0.problems.contains { $0.kind == .unusable }
+        }
+        if !ids.isEmpty, !incomplete.isEmpty {
+            options.append(
+                "Before you restore to \(incomplete.map(\.url).listed(5)), replace the missing disk "
+                    + "or take it out of `-dir`, and restart the server")
+        }
+        if view.topology.catalog.site.state.role != .none {
+            let all = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
             options.insert(
-                "The other site has these files too: see \"A site has lost a disk\" in the manual",
-                at: 0)
+                "The other site has newer copies than any backup: run \(command("volume forget \(all)")), "
+                    + "and follow \"A site has lost a disk\" in the manual", at: 0)
         }
         if let tiered = volumes.first(where: \.set.isTiered) {
             options.append(
@@ -110,7 +119,9 @@ extension Advice {
         func urls(_ volume: VolumeHealth) -> [String] {
             volume.set.replicas.compactMap(\.observed?.server.url)
         }
-        guard let accept = volumes.first.flatMap({ remedy(.onlyStale, of: $0) }) else { return nil }
+        guard let accept = volumes.first.flatMap({ sharedRemedy(.onlyStale, of: $0)?.text }) else {
+            return nil
+        }
         let here = volumes.map {
             ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
         }
@@ -158,21 +169,33 @@ extension Advice {
             remedy +=
                 " To repair now: " + command("volume repair -all") + (blocked == nil ? "" : ".")
         }
-        if let blocked, let (ids, commands) = sharedRemedy(.underReplicated, of: blocked) {
-            remedy +=
-                blocked.mayBeStale
-                ? " These masters have not seen all replicas of volume \(ids.listed(8)), so the "
-                    + "connected ones may be stale, and are not copied. If the others are lost, give "
-                    + "up their changes: " + commands
-                : " No server can take a replica of volume \(ids.listed(8)) as "
-                    + "\(blocked.set.row.replication) requires. Add one, or go on with the servers that "
-                    + "are there, and set \(blocked.set.row.replication) again when you have more: "
-                    + commands
-        }
+        if let blocked { remedy += " " + unblocking(blocked) }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
             seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
             remedy: remedy)
+    }
+
+    /// Returns the remedy for an under-replicated volume that a repair cannot complete.
+    private func unblocking(_ volume: VolumeHealth) -> String {
+        let shared = sharedRemedy(.underReplicated, of: volume)
+        let (ids, setting) = (
+            (shared?.ids ?? [volume.set.id]).listed(8), volume.set.row.replication
+        )
+        let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
+        guard let text = shared?.text else { return "\(lack) If none returns, add one." }
+        if volume.mayBeStale {
+            return
+                "These masters have not seen all replicas of volume \(ids), so the connected ones may "
+                + "be stale, and are not copied. If the others are lost, give up their changes: \(text)"
+        }
+        guard case .setReplication = commands(.underReplicated, of: volume).last else {
+            return
+                "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
+        }
+        return
+            "\(lack) Add one, or go on with the servers that are there, and set \(setting) again "
+            + "when you have more: \(text)"
     }
 
     private var diverged: HealthIssue? {
@@ -207,7 +230,9 @@ extension Advice {
             )
         }
         var remedy = "They are reconciled automatically when their servers are reachable."
-        if let accept = found.lazy.compactMap({ self.remedy(.inactive, of: $0.volume) }).first {
+        if let accept = found.lazy.compactMap({ sharedRemedy(.inactive, of: $0.volume)?.text })
+            .first
+        {
             remedy +=
                 " Replicas that have restarted wait for a missing one, which may have later changes. "
                 + "To go on without it: " + accept

@@ -29,9 +29,11 @@ struct SpaceIssues {
         guard !servers.isEmpty || !diverted.isEmpty else { return nil }
         let early = servers.map { "\($0.url): a disk has been filling, so volumes move early" }
         return HealthIssue(
-            .note, "Files leave the disk type of their rule before -moveAfter",
+            .note,
+            "Files leave the disk type of their rule before -moveAfter"
+                + (topology.catalog.rules.hasTierStep ? " or -tierAfter" : ""),
             reasons: (diverted + early.sorted()).limited,
-            remedy: "Add disks of that type, or shorten `-moveAfter`; see "
+            remedy: "Add disks of that type, or shorten that age; see "
                 + advice.command("collection rules"))
     }
 

@@ -50,17 +50,43 @@ struct RuleSurvey {
         return report
     }
 
-    /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
+    /// Returns where volumes are less protected than the author of a rule may expect.
     func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
-        guard rule.encodeAfterSeconds != nil || rule.shards != nil else { return nil }
+        let all = [replicationWarning(rule), encodingWarning(rule, defaultReplication)].compactMap(
+            \.self)
+        return all.isEmpty ? nil : all.joined(separator: "; ")
+    }
+
+    /// Returns the settings of the unencoded volumes to which a rule applies.
+    private func plainLayouts(under rule: CollectionRule) -> [LayoutKey] {
         let topology = view.topology
-        let existing = collections.filter { $0.state.rule?.name == rule.name }
+        return collections.filter { $0.state.rule?.name == rule.name }
             .flatMap { layouts[ExactName($0.name)] ?? [] }.map { topology.layouts[$0] }
             .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }.map(\.key)
+    }
+
+    private func replicationWarning(_ rule: CollectionRule) -> String? {
+        guard let wanted = rule.replication else { return nil }
+        let names = Set(
+            plainLayouts(under: rule).filter { $0.replication.copies < wanted.copies }.map(
+                \.collection.shellWord)
+        ).sorted()
+        return names.first.map {
+            "existing volumes of \(names.listed(8)) keep fewer replicas; to change them: "
+                + "weed volume replication \(wanted) -collection=\($0)"
+        }
+    }
+
+    /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
+    private func encodingWarning(_ rule: CollectionRule, _ defaultReplication: ReplicaPlacement)
+        -> String?
+    {
+        guard rule.encodeAfterSeconds != nil || rule.shards != nil else { return nil }
+        let topology = view.topology
         let future = LayoutKey(
             replication: rule.replication ?? defaultReplication, diskType: rule.diskType ?? "")
         let settings = Set(
-            (existing + [future]).map {
+            (plainLayouts(under: rule) + [future]).map {
                 LayoutKey(replication: $0.replication, diskType: rule.moveTo ?? $0.diskType)
             })
         let warnings = settings.compactMap { key in

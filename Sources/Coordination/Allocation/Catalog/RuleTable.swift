@@ -27,6 +27,11 @@ package struct RuleTable: Sendable, Hashable {
         Set(named.values.compactMap(\.moveTo) + patterns.compactMap(\.moveTo))
     }
 
+    /// Whether any rule moves volumes to the object store.
+    package var hasTierStep: Bool {
+        (named.values + patterns).contains { $0.tierAfterSeconds != nil }
+    }
+
     /// The rule with this name or pattern, which is empty if there is none.
     package subscript(name: String) -> CollectionRule {
         let empty = CollectionRule(name: name)

@@ -44,6 +44,19 @@ struct ErasureChecker<Map: ClusterMap> {
         return nil
     }
 
+    /// Returns whether a rebuild or a move is to come that restores the protection of the shards.
+    ///
+    /// One that is blocked or fails does not count, because other jobs may have to make room for it.
+    func awaitsRepair(_ note: Note) -> Bool {
+        guard !set.row.encodings.isEmpty, set.isLive, note.obstacle.isEmpty,
+            note.errors[.rebuild] == nil, note.errors[.placement] == nil
+        else { return false }
+        return set.shardSets.contains {
+            $0.isReadable
+                && (!$0.missing.isEmpty || !ShardPlacement($0, set.row.encodings.domain).keepsRule)
+        }
+    }
+
     func conversion(_ note: inout Note) -> Job? {
         attempt(&note) {
             try ExtractionPlanner(planner: planner, set: set).conversion(force: false)

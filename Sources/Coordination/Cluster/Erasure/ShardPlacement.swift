@@ -132,15 +132,16 @@ struct ShardPlacement {
 
     private func rank(of candidate: Candidate, limiting levels: [Level]) -> Rank {
         let (server, own) = (candidate.server, count(\.server, candidate.server))
+        let needsMove = own < candidate.held ? 0 : 1
         return Rank(
             limits: (
                 overflow(on: server), candidate.isRemote ? 1 : 0,
                 levels.count { count($0, server) >= ratio.parity }
             ),
-            crowding: (
-                own, count(\.host, server), own < candidate.held ? 0 : 1, count(\.rack, server),
-                candidate.fill
-            ))
+            // The volume would not survive the loss of such a server anyway, so only its space counts.
+            crowding: own >= ratio.parity
+                ? (ratio.parity, 0, needsMove, 0, candidate.fill)
+                : (own, count(\.host, server), needsMove, count(\.rack, server), candidate.fill))
     }
 }
 

@@ -111,7 +111,13 @@ package struct Remedies<Map: ClusterMap> {
             return commands(for: issue, of: volume)
         }
         guard !volume.has(.uncompared) else { return [] }
+        // The shards need another server anyway, and a lower setting would outlast its absence.
+        if set.members.count > 1, set.shardSets.contains(where: lacksServers) { return [] }
         return resize(set, to: planner.targets.attainableSetting(for: set))
+    }
+
+    private func lacksServers(for shards: ShardSet) -> Bool {
+        planner.map.connectedServers.count * shards.ratio.parity < shards.ratio.total
     }
 
     private func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) -> [JobRequest] {

@@ -3,6 +3,8 @@ internal import Model
 internal import ReplicaControl
 
 /// Chooses the volumes that take their rule's move before their time, because their disk is filling.
+///
+/// A volume that has no other disk type to go to moves to the object store, if its rule has that step.
 package struct EarlyMoves: Sendable {
     /// The number of volumes after which a survey stops, and the next one goes on.
     private static let surveyLimit = 2048
@@ -11,15 +13,16 @@ package struct EarlyMoves: Sendable {
     /// How long status reports a server after its last choice.
     private static let memory = Duration.seconds(300)
 
-    private var chosen: [ServerKey: Set<VolumeID>] = [:]
+    /// For each chosen volume, the kind of job that frees the disk.
+    private var chosen: [ServerKey: [VolumeID: Job.Kind]] = [:]
     private var chosenAt: [ServerKey: Duration] = [:]
     private var nextServer: ServerKey = 0
 
     /// The servers on which volumes have recently been chosen.
     package var servers: [ServerKey] { chosenAt.keys.sorted() }
 
-    func contains(_ set: ReplicaSet) -> Bool {
-        !chosen.isEmpty && set.members.contains { chosen[$0.server.key]?.contains(set.id) == true }
+    func contains(_ set: ReplicaSet, for kind: Job.Kind) -> Bool {
+        !chosen.isEmpty && set.members.contains { chosen[$0.server.key]?[set.id] == kind }
     }
 
     /// Chooses anew for the next servers, and returns the volumes that were not chosen before.
@@ -27,22 +30,21 @@ package struct EarlyMoves: Sendable {
         let (map, now) = (planner.map, planner.conditions.now)
         chosenAt = chosenAt.filter { now - $0.value < Self.memory }
         chosen = chosen.filter { chosenAt[$0.key] != nil }
-        guard !planner.conditions.isWarmingUp, case let targets = map.catalog.rules.moveTargets,
-            !targets.isEmpty
-        else { return [] }
+        let (targets, hasTier) = (map.catalog.rules.moveTargets, map.catalog.rules.hasTierStep)
+        guard !planner.conditions.isWarmingUp, hasTier || !targets.isEmpty else { return [] }
         var (added, examined) = ([VolumeID](), 0)
         for server in map.connectedServers where server.key >= nextServer {
             guard examined < Self.surveyLimit else {
                 nextServer = server.key
                 return added
             }
-            let filling = server.diskTypes.filter { targets != [$0] }
+            let filling = server.diskTypes.filter { hasTier || targets != [$0] }
                 .flatMap { DiskFill.all(on: server, diskType: $0, map) }.filter(\.isFilling)
             let ids = filling.isEmpty ? [] : map.volumes(on: server.key)
             let replicas = ids.flatMap(map.replicas).filter { $0.server.key == server.key }
             let oldest = filling.flatMap { Self.oldest(of: replicas, on: $0, planner) }
-            added += oldest.filter { chosen[server.key]?.contains($0) != true }
-            chosen[server.key] = oldest.isEmpty ? nil : Set(oldest)
+            added += oldest.map(\.0).filter { chosen[server.key]?[$0] == nil }
+            chosen[server.key] = oldest.isEmpty ? nil : Dictionary(oldest) { first, _ in first }
             if !oldest.isEmpty { chosenAt[server.key] = now }
             examined += ids.count
         }
@@ -53,28 +55,31 @@ package struct EarlyMoves: Sendable {
     /// Returns as many of a disk's movable volumes as have to leave it, the oldest first.
     private static func oldest(
         of replicas: [ObservedReplica], on disk: DiskFill, _ planner: Planner<some ClusterMap>
-    ) -> [VolumeID] {
-        let rules = planner.map.catalog.rules
+    ) -> [(VolumeID, Job.Kind)] {
+        func step(_ replica: ObservedReplica) -> Job.Kind? {
+            let rule = planner.map.catalog.rules.rule(for: replica.info.collection)
+            if rule?.moveTo ?? replica.diskType != replica.diskType { return .migrate }
+            return rule?.tierAfterSeconds == nil ? nil : .tier
+        }
         let candidates = replicas.filter { replica in
             disk.directories.contains(replica.directory) && replica.base == nil
                 && replica.info.files > 0
-                && rules.rule(for: replica.info.collection)?.moveTo ?? replica.diskType
-                    != replica.diskType
+                && step(replica) != nil
         }.sorted { ($0.info.modifiedAtSecond, $0.info.id) < ($1.info.modifiedAtSecond, $1.info.id) }
-        var (ids, excess, failures) = ([VolumeID](), disk.excess, 0)
+        var (ids, excess, failures) = ([(VolumeID, Job.Kind)](), disk.excess, 0)
         for replica in candidates where excess > 0 && failures < attemptLimit {
             // A small volume frees next to nothing, and its successor would have to leave at once too.
-            guard let set = ReplicaSet(replica.info.id, in: planner.map),
+            guard let kind = step(replica), let set = ReplicaSet(replica.info.id, in: planner.map),
                 !Intake(set, in: planner.map).isSmall
             else { continue }
             guard
-                planner.scheduler.running[set.id]?.kind == .migrate
-                    || LifeCycle(planner: planner, set: set).canMove
+                planner.scheduler.running[set.id]?.kind == kind
+                    || LifeCycle(planner: planner, set: set).canTake(kind)
             else {
                 failures += 1
                 continue
             }
-            ids.append(set.id)
+            ids.append((set.id, kind))
             excess -= Double(replica.localSize)
         }
         return ids

@@ -65,7 +65,12 @@ struct LifeCycle<Map: ClusterMap> {
     var dueStep: DueStep? {
         let (set, quiet) = (self.set, planner.scheduler.settings.encodeAfter)
         // A volume that is old enough skips the earlier steps, which may lack room.
-        if awaitsTier, !isHalfMoved, isAsOld(as: rule?.tierAfterSeconds) { return .tier }
+        if awaitsTier, !isHalfMoved,
+            isAsOld(as: rule?.tierAfterSeconds)
+                || planner.scheduler.earlyMoves.contains(set, for: .tier)
+        {
+            return .tier
+        }
         guard rule != nil || quiet != nil, set.row.encodings.listed.isEmpty, !set.isEncoded else {
             return nil
         }
@@ -73,7 +78,7 @@ struct LifeCycle<Map: ClusterMap> {
         if let type = rule?.moveTo, set.members.contains(where: { $0.diskType != type }) {
             let isDue =
                 isHalfMoved || isAsOld(as: rule?.moveAfterSeconds)
-                || planner.scheduler.earlyMoves.contains(set)
+                || planner.scheduler.earlyMoves.contains(set, for: .migrate)
             return isDue ? .move(to: type) : nil
         }
         guard rule?.encodeAfter == nil else {
@@ -116,6 +121,7 @@ struct LifeCycle<Map: ClusterMap> {
         note.misdated =
             isMisdated && (!set.isEncoded || awaitsTier) ? (fileCount, since ?? now) : nil
         guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole else { return nil }
+        guard !yieldsToRepairs(step) else { return nil }
         guard note.mayTry(step.kind, now: now) else {
             if step != .encodeFullVolume { note.blockedStep = note.errors[step.kind] }
             return nil
@@ -141,8 +147,15 @@ struct LifeCycle<Map: ClusterMap> {
         }
     }
 
-    /// Whether every member has a place on the disk type that the rule moves volumes to.
-    var canMove: Bool { rule?.moveTo.flatMap { try? plan(.move(to: $0)) } != nil }
+    private func yieldsToRepairs(_ step: DueStep) -> Bool {
+        step.kind == .encode && !planner.scheduler.shardRepairs.isEmpty
+    }
+
+    /// Returns whether the volume can be tiered, or every member has a place on the rule's disk type.
+    func canTake(_ kind: Job.Kind) -> Bool {
+        let step = kind == .tier ? DueStep.tier : rule?.moveTo.map { .move(to: $0) }
+        return step.flatMap { try? plan($0) } != nil
+    }
 
     /// Returns why a due step does not happen, or `nil` if it is under way or only queued.
     func obstacle(to step: DueStep) -> String? {
@@ -155,6 +168,7 @@ struct LifeCycle<Map: ClusterMap> {
         } catch {
             if error.kind != .busy { return error.description }
         }
+        if yieldsToRepairs(step) { return "the shards of other volumes are repaired first" }
         let note = planner.scheduler.notes[set.id]
         // A drain or a correction of the placement comes first, even if it is blocked.
         if let earlier = note?.obstacle, !earlier.isEmpty { return earlier }

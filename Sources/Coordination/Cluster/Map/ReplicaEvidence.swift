@@ -75,20 +75,20 @@ struct ReplicaEvidence {
     ///
     /// `replica` is `nil` if the replica in `directory` is not open.
     func provesStale(_ directory: DirectoryID, _ replica: ObservedReplica?) -> Bool {
-        guard !isCatalogOutdated else { return false }
-        if let replica {
-            guard let status = replica.status, !set.row.isUnreliable(about: replica) else {
-                return false
-            }
-            // A replica with an epoch from another catalog may have changes unknown to this one.
-            let stored = ReplicaEvidence.storedEpoch(status, authority: set.authority)
-            guard status.storedEpoch == 0 || stored != nil else { return false }
-        }
+        guard !isCatalogOutdated, replica.map(hasKnownHistory) != false else { return false }
         switch set.row[directory] {
         case nil, .member: return false
         case .joining: return replica?.status?.wasActive != true
         case .excluded, .redundant, .retired: return doesMemberVouch
         }
+    }
+
+    /// Returns whether a replica has taken changes only as a member under this catalog.
+    func hasKnownHistory(_ replica: ObservedReplica) -> Bool {
+        guard let status = replica.status, !set.row.isUnreliable(about: replica) else {
+            return false
+        }
+        return status.storedEpoch == 0 || Self.storedEpoch(status, authority: set.authority) != nil
     }
 
     func provesStale(_ replica: ObservedReplica) -> Bool { provesStale(replica.directory, replica) }

@@ -5,7 +5,7 @@ internal import ReplicaControl
 /// How much of the space that a file system offers to volumes is taken.
 struct DiskFill {
     /// The share above which a disk is *filling*, so that the leader makes room on it.
-    private static let high = 0.8
+    static let high = 0.8
     /// The share to which early moves bring a filling disk down.
     private static let low = 0.7
 

@@ -15,6 +15,11 @@ package struct ServerShare: Sendable {
 
     var excess: Double { bytes - wanted }
 
+    /// Returns the size at which a volume on this server is full.
+    fileprivate func volumeSize(limit: UInt64) -> Double {
+        Double(min(limit, VacuumReserve.volumeSize(onDiskOf: UInt64(min(capacity, 0x1p63)))))
+    }
+
     /// Returns the *spread*: the largest relative deviation of any server from its target usage.
     package static func spread(_ shares: [ServerShare]) -> Double {
         shares.map { $0.wanted > 0 ? abs($0.excess) / $0.wanted : 0 }.max() ?? 0
@@ -151,6 +156,7 @@ package struct Balance: Sendable {
         compareServers(planner)
         if search.isInterrupted, nextTry > now { resumeAt = nextTry }
         guard !diskTypes.isEmpty, nextTry <= now, planner.conditions.lockHolder == nil,
+            scheduler.shardRepairs.isEmpty,
             !scheduler.running.values.contains(where: { $0.kind == .balance && $0.shards.isEmpty })
         else { return nil }
         for type in diskTypes {
@@ -221,7 +227,7 @@ package struct Balance: Sendable {
             let areServersUneven =
                 ServerShare.spread(shares) > Balance.begin
                 && shares.contains {
-                    $0.excess >= min(Double(map.volumeSizeLimit), $0.capacity / 8)
+                    $0.excess >= $0.volumeSize(limit: map.volumeSizeLimit)
                 }
             if areServersUneven
                 || map.connectedServers.contains(where: {

@@ -105,7 +105,7 @@ final class Planner<Map: ClusterMap> {
         let lifeCycle = LifeCycle(planner: self, set: set)
         var others = Set(set.members.map(\.diskType) + [lifeCycle.refugeWhileEmpty ?? usual])
         if case .move(let due) = lifeCycle.dueStep, due != usual {
-            if lifeCycle.isHalfMoved || lifeCycle.canMove,
+            if lifeCycle.isHalfMoved || lifeCycle.canTake(.migrate),
                 let job = try? plan(set.targeting(due))
             {
                 return job

@@ -66,6 +66,11 @@ package struct Scheduler: Sendable {
     package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
     private(set) var claims = RoomClaims()
+    /// The volumes whose shards await a repair. Encodes by age and balancing wait for them, or they
+    /// would fill a replaced disk that is the only right place for those shards.
+    private(set) var shardRepairs: Set<VolumeID> = []
+    /// The content with which volumes went on when a member was given up without proof.
+    var resumptions = VolumeTable<Resumption>()
     private(set) var controlling: [VolumeID: Job] = [:]
     /// The jobs that a caller awaits, by id: `nil` until the job ends.
     ///
@@ -351,7 +356,9 @@ package struct Scheduler: Sendable {
     ) -> [Job] {
         // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
+        shardRepairs.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
+            resumptions[id] = nil
             if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
                 notes[id] = nil
             }
@@ -364,6 +371,9 @@ package struct Scheduler: Sendable {
         let interruptsJob = checker.interruptsJob
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
+        if ErasureChecker(planner: planner(map, conditions), set: set).awaitsRepair(note) {
+            shardRepairs.insert(id)
+        }
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, conditions) {

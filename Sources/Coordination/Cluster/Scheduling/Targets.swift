@@ -76,14 +76,16 @@ struct Targets<Map: ClusterMap> {
 
     /// Returns a sort key for servers that are equally well placed for a new replica; lower is better.
     func rank(of server: ConnectedServer, for set: ReplicaSet, beside staying: [ObservedReplica])
-        -> (Int, Int, Int, Double)
+        -> (Int, Int, Int, Int, Double)
     {
-        (
+        let fill = fill(server.key, set.diskType, adding: set.copySize(isThin: set.isThin))
+        return (
             // A server that lost a disk looks empty, but may refuse every copy.
             planner.scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
             staying.count(onHostOf: server),
-            planner.scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1,
-            fill(server.key, set.diskType)
+            // A copy waits for a busy server rather than filling an idle one.
+            fill > DiskFill.high ? 1 : 0,
+            planner.scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1, fill
         )
     }
 
@@ -179,10 +181,10 @@ struct Targets<Map: ClusterMap> {
     }
 
     /// Returns the fraction of the server's disk space in use once incoming copies have finished.
-    func fill(_ server: ServerKey, _ diskType: String) -> Double {
+    func fill(_ server: ServerKey, _ diskType: String, adding bytes: UInt64 = 0) -> Double {
         let capacity = planner.map.capacity(of: server, diskType: diskType)
         let used = Double(capacity.usedBytes)
-        let coming = incoming(server, diskType).reduce(UInt64(0)) { $0 &+ $1.bytes }
+        let coming = incoming(server, diskType).reduce(bytes) { $0 &+ $1.bytes }
         return (used + Double(coming)) / max(1, used + capacity.room(planner.map.volumeSizeLimit))
     }
 }

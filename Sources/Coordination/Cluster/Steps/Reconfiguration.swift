@@ -122,9 +122,12 @@ struct Reconfiguration: Sendable {
         if case .unknown(let reason) = verdict {
             warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
-        try await install(
-            reconcile(fence, to: content), after: fence, currentFor: choice.currentTime(of: content)
-        )
+        let reconciled = try await reconcile(fence, to: content)
+        try await install(reconciled, after: fence, currentFor: choice.currentTime(of: content))
+        guard !choice.hasWitness(fence.members), set.row.mode == .epochs else { return }
+        let digest = set.isWhole || content.source.isIncomplete ? nil : content.source.digest
+        let resumption = digest.map { Resumption($0, on: reconciled.map(\.replica)) }
+        try job.environment.withState { scheduler, _, _ in scheduler.resumptions[id] = resumption }
     }
 
     private func merge() async throws(StepError) {

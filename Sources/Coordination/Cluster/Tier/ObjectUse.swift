@@ -30,6 +30,6 @@ extension ReplicaSet {
         return
             "join the objects in \(folder.prefix) into \("\(name).dat".shellWord) "
             + "in a server's directory, send it SIGHUP, and "
-            + "run `weed volume accept \(id)`, which undoes the changes since it was tiered"
+            + "run `weed volume accept \(id)` if status asks for it; that undoes the changes since it was tiered"
     }
 }

@@ -11,8 +11,8 @@ final class SimulatedBucket {
     /// What was first uploaded under each key, which a versioned bucket can restore.
     var uploads: [String: [UInt8]] = [:]
     var downloadedBytes = 0
-    /// When the store last denied having objects that it has.
-    var lastDenial: Ticks = -1
+    /// When the store last denied having objects of each encoding.
+    var denials: [EncodingID: Ticks] = [:]
 
     var folders: [ObjectFolder] {
         Set(objects.keys.compactMap { ObjectFolder.parse($0)?.folder }).sorted {
@@ -54,7 +54,14 @@ struct BucketClient: ObjectStore {
     private func has(_ fault: SimulatedBucket.Fault, _ bucket: SimulatedBucket) -> Bool {
         guard bucket.faults[fault] ?? 0 > world.now else { return false }
         world.coverage.count("store: \(fault)")
-        if fault == .hiddenObjects { bucket.lastDenial = world.now }
+        return true
+    }
+
+    private func hides(_ prefix: String, _ bucket: SimulatedBucket) -> Bool {
+        guard has(.hiddenObjects, bucket) else { return false }
+        for folder in bucket.folders where prefix.hasPrefix(folder.prefix) {
+            bucket.denials[folder.encoding] = world.now
+        }
         return true
     }
 
@@ -83,7 +90,7 @@ struct BucketClient: ObjectStore {
         throws(ObjectError)
     {
         let bucket = try reach()
-        guard let object = bucket.objects[key], !has(.hiddenObjects, bucket),
+        guard let object = bucket.objects[key], !hides(key, bucket),
             Int(offset) + buffer.count <= object.count
         else {
             throw ObjectError(.missing, "no such key")
@@ -95,7 +102,7 @@ struct BucketClient: ObjectStore {
 
     func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError) {
         let bucket = try reach()
-        guard !has(.hiddenObjects, bucket) else { return }
+        guard !hides(prefix, bucket) else { return }
         for (key, bytes) in bucket.objects where key.hasPrefix(prefix) {
             body(ListedObject(key: key, size: UInt64(bytes.count)))
         }

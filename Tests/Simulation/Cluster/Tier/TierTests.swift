@@ -22,7 +22,7 @@ import Testing
             world.tier = tier
             let id = try world.makeVolume(UInt8(copies - 1), on: Array(0..<copies))
             try script(world, tier, id)
-            (tier.bucket.faults, tier.misdirected) = ([:], nil)
+            tier.endFaults()
             try world.waitForOrder(id)
             world.readBases(of: id)
             try world.run(for: millisecond)
