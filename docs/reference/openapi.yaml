@@ -2,7 +2,7 @@ openapi: "3.0.3"
 
 info:
   title: weed
-  version: "0.4.0"
+  version: "0.5.0"
   license: {name: Apache-2.0}
   description: |-
     The HTTP APIs of weed's masters (port 9333) and volume servers (port 8080). To store a file, call `assign` on any master, and
@@ -2211,7 +2211,7 @@ components:
           type: string
           enum: [up, unresponsive, stalled, lostEntries, noLeader]
           description: A `stalled` master stores no log entries. `noLeader` means that the reporting master knows no leader.
-        version: {type: string, description: Such as `0.4.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
+        version: {type: string, description: Such as `0.5.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     ReportedServer:
       type: object
@@ -2234,7 +2234,7 @@ components:
           type: string
           enum: [up, unresponsive, stopping, maintenance, draining, attention, noSlots]
           description: "`attention` means that a directory has a problem."
-        version: {type: string, description: Such as `0.4.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
+        version: {type: string, description: Such as `0.5.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     AbsentServer:
       type: object
@@ -2834,7 +2834,7 @@ components:
         tierAfterSeconds: {type: integer, format: int64}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
         replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
-        warning: {type: string, description: "In the response to a change, the protection that the rule's encodes will give up."}
+        warning: {type: string, description: "In the response to a change, the protection that existing volumes lack, or that the rule's encodes will give up."}
         shards: {type: string}
         collections:
           type: array

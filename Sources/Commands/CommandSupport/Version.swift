@@ -2,7 +2,7 @@ internal import Log
 
 /// The version and platform of this build.
 package enum Version {
-    package static let text = "0.4.0"
+    package static let text = "0.5.0"
 
     /// What a debug build says about itself, so that nobody measures or deploys it; else `nil`.
     package static var debugNotice: String? {
