@@ -293,7 +293,7 @@ def small_standby(lab, files):
         for volume in a.grow("pics", "-count=20"):
             files.fill(volume, 5, 1 << 20)
         lab.follow(), lab.synced(b, files)
-        b.wait("the note", lambda: b.run("status", says="-tierAfter"))
+        b.wait("the note", lambda: b.run("status", code=None, says="-tierAfter"))
 
 
 def tools(lab, files):

@@ -220,7 +220,7 @@ struct DrainCommand: Previewable {
             let start = ContinuousClock.now
             if Terminal.showsStatus {
                 await show(drain, in: bar, client)
-            } else if let error = drain.error, blocked >= .seconds(5),
+            } else if let error = drain.obstacle, blocked >= .seconds(5),
                 remarks.insert(error).inserted
             {
                 Terminal.error("weed: waiting: \(Terminal.line(error))")
@@ -254,7 +254,7 @@ struct DrainCommand: Previewable {
         let left = min(drain.bytes, drain.bytesLeft - min(drain.bytesLeft, copied))
         bar.update(done: drain.bytes - left, total: drain.bytes)
         bar.note(
-            drain.error.map { "waiting: \($0)" }
+            drain.obstacle.map { "waiting: \($0)" }
                 ?? "\(Quantity.count(drain.volumesLeft, "volume")) to move")
     }
 
@@ -281,6 +281,11 @@ struct DrainCommand: Previewable {
 }
 
 extension MoveReports.Drain {
+    /// The first reason why the drain makes no progress.
+    fileprivate var obstacle: String? {
+        error ?? (state == .running ? nil : stuck?.first.map { "volume \($0.volume): \($0.error)" })
+    }
+
     fileprivate func write(to json: inout JSONWriter) {
         json.object {
             $0.field("node", node)

@@ -92,7 +92,8 @@ extension Advice {
         if view.topology.catalog.site.state.role != .none {
             let all = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
             options.insert(
-                "The other site has newer copies than any backup: run \(command("volume forget \(all)")), "
+                "The other site has newer copies than any backup. To use those, if the disks are lost for "
+                    + "good, run \(command("volume forget \(all)")), "
                     + "and follow \"A site has lost a disk\" in the manual", at: 0)
         }
         if let tiered = volumes.first(where: \.set.isTiered) {

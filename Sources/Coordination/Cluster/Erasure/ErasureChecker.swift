@@ -90,8 +90,15 @@ struct ErasureChecker<Map: ClusterMap> {
         for base in set.shardSets.reversed() {
             if let job = attempt(&note, { shards.removalOfSurplus(base) }) { return job }
             if let job = attempt(&note, { try shards.drain(base) }) { return job }
-            if let job = attempt(&note, { try shards.spreading(of: base) }) { return job }
+            if let job = attempt(&note, { try spreading(of: base) }) { return job }
         }
         return nil
+    }
+
+    /// Room that other jobs only claim for a while must not count as an obstacle, or encodes would take it.
+    private func spreading(of base: ShardSet) throws(Obstacle) -> Job? {
+        try planner.waitingForRoom { planner throws(Obstacle) in
+            try ShardPlanner(planner: planner, set: set).spreading(of: base)
+        }
     }
 }
