@@ -213,7 +213,7 @@ def system() -> list[Step]:
              ("setup",), Lane.BACKGROUND, prepares=True),
         Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
-        Step("simulate-cluster", "tools/dev/simulate --cluster 1 200", ("release",), Lane.BACKGROUND),
+        Step("simulate-cluster", "tools/dev/simulate --cluster 1 1000", ("release",), Lane.BACKGROUND),
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
         Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-tier",), Lane.BACKGROUND),

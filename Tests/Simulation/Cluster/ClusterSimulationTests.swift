@@ -130,7 +130,8 @@ import Testing
         #expect(outcome.failures.map(\.seed) == [])
         let seeds = first..<max(first, outcome.lastSeed + 1)
         let erasureSeeds = seeds.count(where: Self.hasErasure)
-        if seeds.count - erasureSeeds >= 180 { #expect(unmet == []) }
+        // The rarest pairs meet about twice in 200 seeds, so fewer seeds would miss some by chance.
+        if seeds.count - erasureSeeds >= 900 { #expect(unmet == []) }
         if erasureSeeds >= 1000 { #expect(unmetByErasure == []) }
     }
 

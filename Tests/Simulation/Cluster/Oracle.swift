@@ -87,6 +87,8 @@ final class Operation: @unchecked Sendable {
     var recordedOn: Set<Ledger.DiskNumber> = []
     /// The disks on which it has failed, but may have left a record.
     var failedOn: Set<Ledger.DiskNumber> = []
+    /// When it last reached a disk without an epoch.
+    var unorderedAt: Ticks?
     var coordinator: ObjectIdentifier?
     /// What it stores, if it is an undelete.
     var restoration: Restoration?

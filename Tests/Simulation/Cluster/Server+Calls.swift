@@ -57,6 +57,9 @@ extension Server {
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
                 respond(.success(reply))
             } catch {
+                if case .reconcile(let plan) = directive.action, error.kind == .failed {
+                    world.noteFailure(of: plan, id, on: self)
+                }
                 world.tell("\(text): \(error)")
                 respond(.failure(error))
             }

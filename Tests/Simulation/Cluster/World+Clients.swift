@@ -295,7 +295,7 @@ extension World {
             left.value -= 1
             guard left.value <= 0 else { return }
             oracle.end(operation)
-            if operation.disks.count == peers.count + 1 { losses.ledger.acknowledge(operation) }
+            if operation.disks.count == peers.count + 1 { acknowledgeUnordered(operation) }
             admission.end()
         }
         guard left.value > 0 else { return count() }

@@ -139,6 +139,22 @@ extension World {
 
     /// Notes that a change which no epoch orders has reached a disk, however late.
     func noteUnordered(_ change: Operation) {
+        change.unorderedAt = now
+        admitUnordered(change)
+    }
+
+    /// Acknowledges a change without an epoch; a late one may have replaced it while it was under way.
+    func acknowledgeUnordered(_ change: Operation) {
+        losses.ledger.acknowledge(change)
+        for other in oracle.operations
+        where other.volume == change.volume && other.key == change.key
+            && other.unorderedAt ?? -1 >= change.began
+        {
+            admitUnordered(other)
+        }
+    }
+
+    private func admitUnordered(_ change: Operation) {
         guard let history = oracle.volumes[change.volume] else { return }
         let isLate = change.ended < history.keys[change.key].floor
         if isLate { history.release(change.key, at: now) }
@@ -255,6 +271,20 @@ extension World {
     }
 
     // MARK: 4: damage and a lost index
+
+    /// Notes the changes that a failed reconciliation was copying, and may have left records of.
+    func noteFailure(of plan: Reconciliation, _ id: VolumeID, on server: Server) {
+        let disks = plan.sources.map { machine(at: $0.address.http).diskNumber }
+        for change in oracle.operations
+        where change.volume == id && !change.disks.isDisjoint(with: disks) {
+            let content: Content = change.isDelete ? .absent : .file(change.fileNumber)
+            if disks.contains(where: {
+                losses.ledger.record(change.key, on: $0, of: id)?.content == content
+            }) {
+                change.failedOn.insert(server.machine.diskNumber)
+            }
+        }
+    }
 
     /// A replica whose index was rebuilt over damage serves what it had, or an error, in any mode and without peers.
     func checkRebuild(of id: VolumeID, on server: Server) {

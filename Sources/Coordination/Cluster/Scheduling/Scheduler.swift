@@ -66,8 +66,10 @@ package struct Scheduler: Sendable {
     package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
     private(set) var claims = RoomClaims()
-    /// The volumes whose shards await a repair. Encodes by age and balancing wait for them, or they
-    /// would fill a replaced disk that is the only right place for those shards.
+    /// The volumes whose shards await a repair.
+    ///
+    /// Encodes by age and balancing wait for them, or they would fill a replaced disk that is the only
+    /// right place for those shards.
     private(set) var shardRepairs: Set<VolumeID> = []
     /// The content with which volumes went on when a member was given up without proof.
     var resumptions = VolumeTable<Resumption>()
