@@ -88,11 +88,13 @@ final class Ledger {
         volumes[change.volume]?.keys[change.key] = key
     }
 
-    /// Notes that clients are sent to a disk.
-    func noteServing(_ disk: DiskNumber, of id: VolumeID) {
+    /// Notes that clients are sent to a disk, whose server may pass their reads on to another.
+    func noteServing(_ disk: DiskNumber, of id: VolumeID, forwardsReads: Bool = false) {
         for key in 0..<History.keyCount where disks(having: key, of: id).contains(disk) {
             let isBlank = record(key, on: disk, of: id) == Record(content: .absent)
-            if isBlank, promise(key, of: id)?.restored.contains(disk) == true { continue }
+            if isBlank || forwardsReads, promise(key, of: id)?.restored.contains(disk) == true {
+                continue
+            }
             volumes[id]?.keys[key].promise?.holders.insert(disk)
         }
     }

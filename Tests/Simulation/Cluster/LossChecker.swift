@@ -223,7 +223,11 @@ final class LossChecker {
     // MARK: 5: what a healthy volume serves
 
     func noteLookup(of id: VolumeID, _ machines: [Machine]) {
-        for machine in machines { ledger.noteServing(machine.diskNumber, of: id) }
+        let witnesses = machines.filter { $0.server?.status(id)?.isWitness == true }
+        for machine in machines {
+            let forwards = !witnesses.isEmpty && !witnesses.contains { $0 === machine }
+            ledger.noteServing(machine.diskNumber, of: id, forwardsReads: forwards)
+        }
     }
 
     /// `named` are the servers in the lookup of a volume that status calls healthy.

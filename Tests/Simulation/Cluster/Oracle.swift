@@ -152,8 +152,8 @@ final class History {
     var rolledBack: Set<DirectoryID> = []
     /// When each replica last went back in time.
     var rollbacks: [DirectoryID: Ticks] = [:]
-    /// Whether a surplus member was removed without a reconfiguration, and none has followed yet.
-    var hasLostSurplusMember = false
+    /// Whether a member was removed without a reconfiguration, and none has followed yet.
+    var hasLostMember = false
     /// Whether the key in the header of some record was damaged.
     var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.

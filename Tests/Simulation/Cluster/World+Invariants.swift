@@ -77,10 +77,8 @@ extension World {
         if let row = history.row, row.memberEpoch != earlier?.memberEpoch {
             // The commit of a reconfiguration has the epoch that its first commit began.
             let isReconfigured = row.epoch == earlier?.epoch
-            let losesSurplus =
-                row.members.count < before.count && row.members.count >= row.replication.copies
-            history.hasLostSurplusMember =
-                !isReconfigured && (history.hasLostSurplusMember || losesSurplus)
+            history.hasLostMember =
+                !isReconfigured && (history.hasLostMember || row.members.count < before.count)
         }
         // The operator has accepted a stale replica, and with it the loss of what that lacks.
         if leader?.scheduler.running[id]?.kind == .accept {
@@ -148,7 +146,7 @@ extension World {
         losses.ledger.acknowledge(change)
         for other in oracle.operations
         where other.volume == change.volume && other.key == change.key
-            && other.unorderedAt ?? -1 >= change.began
+            && other.unorderedAt ?? -1 >= change.began && other.ended < change.began
         {
             admitUnordered(other)
         }

@@ -89,8 +89,10 @@ extension World {
         guard case .put(let row) = change, row.hasDiverged,
             proposer.catalog[row.id]?.mode == .epochs,
             row.id != divergedVolume,
-            // That member may have been the only one to know of a partial write.
-            oracle.volumes[row.id]?.hasLostSurplusMember != true
+            // That member may have been the only one to know of a partial write, and the leader sees
+            // its removal only while the volume lacks a member.
+            oracle.volumes[row.id]?.hasLostMember != true
+                || row.members.count < row.replication.copies
         else { return }
         fail(
             5, "members are reported as diverged although a change explains it: \(describe(row.id))"
