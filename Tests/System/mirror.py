@@ -445,13 +445,14 @@ def dead_disk(lab, files):
         for site, disk in disks.items():
             disk.mount_empty()
             stack.callback(disk.unmount)
-            site.start(2, flags=["-defaultReplication=001"])
+            site.start(1, flags=["-defaultReplication=001"])
             site.join(site.new_server(f"-dir={disk.directory}", "-diskProbeSeconds=1"))
         upload(files, 200)
         lab.follow()
         for site, disk in disks.items():
             lab.synced(lab.b, files)
             check(any(disk.directory.glob("*.dat")), "the disk has no volume")
+            site.add(1)
             with files.excusing("reads", "changes"), files.load():
                 disk.shut_down()
                 lab.wait("the failure", lambda site=site: site.run("status", code=1, says=FAILED))

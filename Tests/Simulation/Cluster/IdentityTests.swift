@@ -323,6 +323,8 @@ import Testing
             }
             try world.run(for: 30 * second)
             try world.put(0, in: id, on: 0)
+            // A new leader has nothing but the stored epochs to go by.
+            world.elect(after: millisecond)
             world.machines[2].start()
             try world.waitForOrder(id, on: [0, 1, 2])
         }

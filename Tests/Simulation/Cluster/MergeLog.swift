@@ -125,6 +125,15 @@ final class MergeLog {
                 writers.contains($0.disk) && $0.shown <= lost && $0.actual >= max(actual, began)
             }
             if actual < lost || wasSlow { return .mergeByClocks }
+            // A foreign file wins by its time even if it has been damaged since.
+            if winner == .damaged,
+                openings[id, default: []].contains(where: {
+                    guard case .file(let number) = $0.contents[key] else { return false }
+                    return world.oracle.operations[number].ended == 0 && $0.lastAppend == won
+                })
+            {
+                return .foreignFile
+            }
             // Either the older version was appended after the newer change, or that left no record.
             let isRedated =
                 actual >= began
