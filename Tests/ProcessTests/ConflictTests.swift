@@ -31,7 +31,18 @@ extension BlackBox {
             let cluster = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
             let copy = cluster.directory(1)
-            try files.copyItem(atPath: cluster.directory(0), toPath: copy)
+            try files.createDirectory(atPath: copy, withIntermediateDirectories: true)
+            // The running server may rename a temporary file before it is copied.
+            for name in try files.contentsOfDirectory(atPath: cluster.directory(0)) {
+                do {
+                    try files.copyItem(
+                        atPath: "\(cluster.directory(0))/\(name)", toPath: "\(copy)/\(name)")
+                } catch let error as CocoaError
+                    where [.fileNoSuchFile, .fileReadNoSuchFile].contains(error.code)
+                {
+                    continue
+                }
+            }
             try cluster.put("a later version", fid, on: 0)
             let clone = try Child([
                 "volume", "-dir=\(copy)", "-mserver=\(cluster.address)", "-ip=127.0.0.1", "-port=0",
