@@ -168,6 +168,10 @@ def manual(lab, files):
         files.cluster.settle(0)
 
 
+def last_complete_backup(site):
+    return int(re.search(r"^weed_backup_last_complete\S* (\d+)", (site.base / "backup.prom").read_text(), re.MULTILINE)[1])
+
+
 def behind(lab, files):
     lab.a.start(1), lab.b.start(1)
     upload(files, 3)
@@ -178,10 +182,13 @@ def behind(lab, files):
     upload(files, 3)
     with lab.recorded("The standby is behind") as section:
         section.wait(1)
-        lab.b.run("backup -dir=backup", code=1, says="standby is behind")
+        lab.b.run(backup := "backup -dir=backup -metricsFile=backup.prom", code=1, says="standby is behind")
+        check(last_complete_backup(lab.b) == 0, "the backup counts as complete")
         lab.start_process()
         section.wait(says="is healthy")
     lab.synced(lab.b, files)
+    lab.b.run(backup)
+    check(last_complete_backup(lab.b) > 0, "the backup does not count as complete")
 
 
 def takeover(lab, files):
@@ -409,9 +416,10 @@ def expiry(lab, files):
     lab.mirror("promote", b, "-yes")
 
 
-def can_mount(scenario):
+def can_mount(scenario, script="mirror"):
+    """Gives this process its own mount namespace, or skips the scenario."""
     if not shutil.which("xfs_io") or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-        skip("mirror", f"{scenario} needs root and xfs_io")
+        skip(script, f"{scenario} needs root and xfs_io")
         return False
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     return True

@@ -2121,6 +2121,7 @@ components:
         generation: {type: integer, description: Each promotion raises it.}
         lagSeconds: {type: number, nullable: true, description: The standby has every change that was acknowledged longer ago. Null until it has all volumes.}
         maxLagSeconds: {type: integer}
+        isBehind: {type: boolean, description: The lag is unknown or above `maxLagSeconds`.}
         pendingVolumeCount: {type: integer, description: The number of volumes that are behind. Each list has at most 100.}
         pendingVolumes: {type: array, items: {type: integer}}
         deletedVolumes: {type: array, items: {type: integer}, description: These wait for `-keepDeleted`.}

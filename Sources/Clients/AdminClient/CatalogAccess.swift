@@ -17,7 +17,7 @@ struct HealthSummary: Decodable, Sendable {
 
     struct Mirror: Decodable {
         var role: String
-        var lagSeconds, maxLagSeconds: Double?
+        var isBehind: Bool?
     }
 
     var mirror: Mirror?
@@ -102,10 +102,8 @@ extension AdminSession {
 
     /// Returns whether the cluster is a standby whose lag is unknown or above `-maxLag`.
     package func isStandbyBehind() async throws(ClientFailure) -> Bool {
-        guard let mirror = try await healthSummary()?.mirror,
-            mirror.role == SiteState.Role.standby.rawValue
-        else { return false }
-        return mirror.lagSeconds ?? .infinity > mirror.maxLagSeconds ?? 0
+        let mirror = try await healthSummary()?.mirror
+        return mirror?.role == SiteState.Role.standby.rawValue && mirror?.isBehind == true
     }
 
     /// Returns the titles of the health issues that make requests fail, or put files at risk.

@@ -23,6 +23,11 @@ struct FileRestorer: Sendable {
         var examples: [Outcome: [String]] = [:]
 
         subscript(outcome: Outcome) -> Int { counts[outcome] ?? 0 }
+
+        /// Whether the cluster already had every usable file of the backup.
+        var hadAllFiles: Bool {
+            [.restored, .missing, .changed, .keyInUse].allSatisfy { self[$0] == 0 }
+        }
     }
 
     /// The number of files processed concurrently, and the number of keys per page.

@@ -132,9 +132,7 @@ package struct RestoreRun {
         // concurrent client write.
         var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
-        if !isNew, row.awaitsReplicas,
-            [.restored, .missing, .changed, .keyInUse].allSatisfy({ tally[$0] == 0 })
-        {
+        if !isNew, row.awaitsReplicas, tally.hadAllFiles {
             if options.isDryRun { return "would get its missing replicas" }
             try await installer.complete(row, as: row.info.replication)
             row = try await target.requireVolume(row.volume)

@@ -158,8 +158,7 @@ struct VolumeInstaller {
                 if replica.files == 1, await restorer.restore(file) == .same { return node }
             case .allFiles:
                 guard replica.files ?? .max <= volume.image.fileCount else { continue }
-                let tally = try await restorer.restoreAll()
-                if tally[.missing] + tally[.changed] + tally[.keyInUse] == 0 { return node }
+                if try await restorer.restoreAll().hadAllFiles { return node }
             }
         }
         guard let other = replicas.first else { return nil }

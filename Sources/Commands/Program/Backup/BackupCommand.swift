@@ -143,16 +143,13 @@ struct BackupCommand: Previewable {
 
     private func backUp(to directory: BackupDirectory, _ options: BackupOptions) throws {
         let outcomes = Outcomes(output)
-        let (isBehind, generation) = try AdminSession.with(masters) {
+        let generation = try AdminSession.with(masters) {
             cluster async throws(CommandFailure) in
-            // A backup also works where the masters serve no HTTP.
-            let isBehind = (try? await cluster.isStandbyBehind()) == true
-            let generation = try await CommandFailure.catching {
+            try await CommandFailure.catching {
                 try await BackupRun.perform(
                     from: RemoteSource(cluster, console: .terminal), to: directory, options,
                     report: outcomes.report)
             }
-            return (isBehind, generation)
         }
         let incomplete = generation.gap.map {
             "generation \(generation.number) is incomplete: \($0)"
@@ -163,11 +160,6 @@ struct BackupCommand: Previewable {
             throw incomplete.map { CommandFailure("\(error); \($0)") } ?? error
         }
         if let incomplete { throw CommandFailure(incomplete) }
-        guard !isBehind else {
-            throw CommandFailure(
-                "generation \(generation.number) is saved, but lacks the primary's latest changes, "
-                    + "because this standby is behind: see `weed mirror status`")
-        }
         guard output == .text else { return }
         let scope = options.scope.isEverything ? "" : " (only: \(options.scope))"
         Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))

@@ -1,5 +1,4 @@
 internal import AdminClient
-internal import Allocation
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
@@ -32,7 +31,7 @@ struct FollowCommand: Previewable {
         maxLag = flags.optional(
             "maxLag",
             "The lag above which both sites are unhealthy; "
-                + "\(UnitScale.seconds.text(SiteRecord.defaultMaxLagSeconds)) for a new mirror."
+                + "\(UnitScale.seconds.text(MirrorStatus.defaultMaxLagSeconds)) for a new mirror."
         )
         isSeeded = flags.commandLineOnly {
             $0.isOn("seeded", "This cluster holds a restored backup of the primary.")
@@ -46,14 +45,9 @@ struct FollowCommand: Previewable {
 
     /// Returns the site's overview from before, and the `-maxLag` that applies.
     private func follow(isDryRun: Bool) throws -> (before: SiteOverview, maxLag: String) {
-        let status = try RemoteSite(admin.masters).status()
-        let seconds =
-            maxLag?.seconds
-            ?? (status.state.role == .standby
-                ? status.maxLagSeconds : SiteRecord.defaultMaxLagSeconds)
-        let before = try LiveMirror().run {
+        let (before, seconds) = try LiveMirror().run {
             try await SiteRoles(RemoteSite(admin.masters), $0).follow(
-                peer.site(), maxLag: seconds, isSeeded: isSeeded, isDryRun: isDryRun)
+                peer.site(), maxLag: maxLag?.seconds, isSeeded: isSeeded, isDryRun: isDryRun)
         }
         return (before, UnitScale.seconds.text(seconds))
     }

@@ -4,8 +4,6 @@ package import ReplicaControl
 ///
 /// Times are Unix microseconds on this cluster's leaders, and 0 if they are unknown.
 package struct SiteRecord: Sendable, Hashable {
-    package static let defaultMaxLagSeconds: UInt64 = 60
-
     package var state = SiteState()
     /// The standby has every change that was acknowledged before this time.
     package var syncedAt: UInt64 = 0
@@ -15,7 +13,7 @@ package struct SiteRecord: Sendable, Hashable {
     package var promotedAt: UInt64 = 0
     /// Whether the last promotion or fence was part of a switchover.
     package var isPlanned = false
-    package var maxLagSeconds = SiteRecord.defaultMaxLagSeconds
+    package var maxLagSeconds = MirrorStatus.defaultMaxLagSeconds
 
     package init() {}
 

@@ -15,10 +15,12 @@ package struct SiteRoles: Sendable {
         (self.site, self.environment) = (site, environment)
     }
 
-    /// Makes the site the standby of `peer`, and returns its overview from before.
+    /// Makes the site the standby of `peer`, and returns its overview from before and its `-maxLag`.
+    ///
+    /// Without `maxLag`, a standby keeps the one that it has.
     package func follow(
-        _ peer: any SiteAccess, maxLag: UInt64, isSeeded: Bool, isDryRun: Bool = false
-    ) async throws(StepError) -> SiteOverview {
+        _ peer: any SiteAccess, maxLag: UInt64?, isSeeded: Bool, isDryRun: Bool = false
+    ) async throws(StepError) -> (before: SiteOverview, maxLag: UInt64) {
         _ = try await [site.describe(), peer.describe()]
         return try await environment.retrying(for: Self.patience) { () throws(StepError) in
             let own = try await site.describe(after: ChangeCursor(), reporting: nil)
@@ -26,18 +28,22 @@ package struct SiteRoles: Sendable {
             guard own.now.term != other.now.term else {
                 throw StepError(.refused, "-master and -peer name the same cluster")
             }
+            let maxLag =
+                maxLag
+                ?? (own.state.role == .standby
+                    ? own.status.maxLagSeconds : MirrorStatus.defaultMaxLagSeconds)
             let changes =
                 own.state.isPartner(of: other.state) && own.state.role == .standby
                 ? [.setMaxLag(maxLag), .setMaxLag(maxLag)]
                 : try joins(own, other, peer, maxLag: maxLag, isSeeded: isSeeded)
-            if isDryRun { return own }
+            if isDryRun { return (own, maxLag) }
             // The standby goes first, so that its refusal leaves the primary as it was.
             try await site.change(
                 SiteRequest(changes[0], expecting: own.state, partnerIDs: other.ids))
             try await peer.change(
                 SiteRequest(changes[1], expecting: other.state, partnerIDs: own.ids))
             await awaitServers()
-            return own
+            return (own, maxLag)
         }
     }
 

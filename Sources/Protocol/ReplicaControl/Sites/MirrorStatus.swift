@@ -52,6 +52,8 @@ package struct MirrorReport: Sendable {
 
 /// The state of a mirror, as one site shows it to operators.
 package struct MirrorStatus: Sendable {
+    package static let defaultMaxLagSeconds: UInt64 = 60
+
     package var state = SiteState()
     /// The standby has every change that was acknowledged longer ago; `nil` until it has all volumes.
     package var lag: Duration?
@@ -78,6 +80,7 @@ package struct MirrorStatus: Sendable {
         json.key("lagSeconds")
         if let lagSeconds { json.value(lagSeconds) } else { json.null() }
         json.field("maxLagSeconds", maxLagSeconds)
+        json.field("isBehind", state.role != .none && isBehind)
         json.field("pendingVolumeCount", findings.pendingCount)
         for (name, ids) in [
             ("pendingVolumes", findings.pendingVolumes),
