@@ -3,6 +3,7 @@
 
     manual     the commands of docs/operations/tier.md under load, with tokens and TLS; a wrong key; no key is shown
     stored     the cluster in Tests/Fixtures/tier opens whole
+noted      a stored index still reports its changed object
     changed    the store changes a byte of a small and of a large file
     rescue     all replicas are lost
     dead_disk  a member's disk dies; needs root
@@ -15,7 +16,6 @@ The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
 import contextlib
-import ctypes
 import hashlib
 import json
 import os
@@ -35,7 +35,7 @@ from checked_files import Files
 from failed_disks import FAILED, Disk
 from harness import LOOPBACK
 from local_cluster import Node, run_scenarios
-from mirror import CLONE_NEWNS, Sites, upload
+from mirror import Sites, can_mount, upload
 from shell import Tools
 from recorded_section import RecordedSection
 from skips import skip
@@ -127,9 +127,9 @@ def manual(lab, files):
     files.read_all()
 
 
-def stored(lab, files):
+def start_fixture(lab, files, name):
     a = lab.a
-    subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures/tier/cluster.tar.gz", "-C", a.base], check=True)
+    subprocess.run(["tar", "-xzf", ROOT / f"Tests/Fixtures/tier/{name}.tar.gz", "-C", a.base], check=True)
     expected = json.loads((a.base / "expected.json").read_text())
     lab.start_gateway()
     for key, content in expected["objects"].items():
@@ -137,7 +137,21 @@ def stored(lab, files):
     for fid, content in expected["files"].items():
         files.expect(fid, {content})
     a.start(0, flags=[f"-mdir={a.base}/master"])
-    a.join(a.new_server(f"-dir={a.base}/volume")), a.settle(0)
+    a.join(a.new_server(f"-dir={a.base}/volume"))
+    return expected
+
+
+def noted(lab, files):
+    expected = start_fixture(lab, files, "changed")
+    lab.a.wait("the stored report of a change", lambda: "changed" in json.dumps(lab.a.ask("/cluster/report")["troubles"]))
+    for key, content in expected["intact"].items():
+        lab.s3(key, bytes.fromhex(content))
+    files.read_all(), lab.a.settle(0)
+
+
+def stored(lab, files):
+    start_fixture(lab, files, "cluster")
+    (a := lab.a).settle(0)
     a.wait("a retired folder", lambda: sorted(folder["state"] for folder in folders(a)) == ["retired", "used"])
     check([rule["tierAfterSeconds"] for rule in a.ask("/col/rules")["rules"]] == [180 * 86400] * 2, "the rules have changed")
     files.read_all()
@@ -208,11 +222,9 @@ def rescue(lab, files):
 @contextlib.contextmanager
 def disks(site, count):
     """Yields small file systems in a mount namespace of this process, or none without root."""
-    if not shutil.which("xfs_io") or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-        skip("tier", "real disks need root and xfs_io")
+    if not can_mount("a real disk", "tier"):
         yield []
         return
-    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     with contextlib.ExitStack() as stack:
         for disk in (made := [Disk(site.base / f"disk{number}", "ext4") for number in range(count)]):
             disk.mount_empty()
@@ -341,7 +353,7 @@ def garage(lab, files):
 
 if __name__ == "__main__":
     if PEER.exists():
-        run_scenarios("tier", __doc__, [manual, stored, changed, outage, other_bucket, rescue, dead_disk, full, mirror, small_standby, tools, garage], Lab,
+        run_scenarios("tier", __doc__, [manual, stored, noted, changed, outage, other_bucket, rescue, dead_disk, full, mirror, small_standby, tools, garage], Lab,
                       lambda lab, generator: Files(lab.a, generator))
     else:
         skip("tier", "the store is SeaweedFS (tools/dev/go-original)")

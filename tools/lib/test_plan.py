@@ -156,7 +156,7 @@ def full() -> list[Step]:
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, is_serial=True)}, targets=every_target),
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
             "shell": "Tests/System/shell.py --only encoded,tiered",
-            "tier": "Tests/System/tier.py --only manual,stored,changed",
+            "tier": "Tests/System/tier.py --only manual,stored,noted,changed",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
