@@ -34,6 +34,8 @@ enum Excuse: String, CaseIterable {
     case damagedShards = "Damaged shards"
     /// A forced decode has given the file up, and the store still denied having it at the last check.
     case deniedObject = "Denied object"
+    /// Only a removed member knew of a partial write, so the others are reported as diverged.
+    case removedMember = "Removed member"
 
     /// The excuses that `docs/design/lost-changes.md` lists, in its order.
     static let documented = Array(allCases.prefix { $0 != .noCurrentMember })
@@ -50,7 +52,8 @@ enum Excuse: String, CaseIterable {
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
         case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
-        case .damagedTail, .deniedObject, .failedChange, .lostRange, .restoredCatalog,
+        case .damagedTail, .deniedObject, .failedChange, .lostRange, .removedMember,
+            .restoredCatalog,
             .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.

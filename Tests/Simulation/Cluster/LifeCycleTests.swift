@@ -34,6 +34,8 @@ import Testing
             try world.run(for: 10 * second)
             try world.expect(world.shards[new].files.isEmpty, "no encode before the repair")
             try world.expect(world.rules?.report(of: new).obstacle != nil, "an obstacle")
+            try world.expect(
+                world.leader?.scheduler.blockedSteps.map(\.volume) == [new], "a note in the status")
             try world.wait(for: "the encode") { world.shards[new].files.count == 6 }
             try world.expect(world.shards[old].files.count == 6, "the repair")
         }

@@ -89,6 +89,27 @@ import Testing
         }
     }
 
+    /// For some seconds, a job's claim counts beside the bytes that the job has written.
+    @Test func roomThatAnEncodeStillClaimsIsNoReasonToLowerTheReplication() {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            world.oracle.padding = 14_000
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[2].sizes = [0]
+            world.machines[2].leave(48_000, in: 0)
+            try world.run(for: 6 * second)
+            let leader = try #require(world.leader)
+            var advised: Set<Job.Kind> = []
+            try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: id) {
+                guard let health = world.health(of: id) else { return }
+                let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+                advised.formUnion(
+                    health.issues.flatMap { remedies.commands(for: $0, of: health) }.map(\.kind))
+            }
+            try world.expect(advised.isSubset(of: [.repair]), "only a repair, but \(advised)")
+            try world.waitForOrder(id, on: [0, 1, 2])
+        }
+    }
+
     @Test func aCopySparesAnEmptyServerThatItWouldFill() {
         World.play(racks: [3], seeds: 1...1) { world in
             world.oracle.padding = 14_000

@@ -24,6 +24,12 @@ import Testing
             world.machines[2].start()
             try world.waitForOrder(id, on: Array(0...others))
             try world.expect(world.contents(id, on: others) == wanted, "the later changes")
+            for machine in world.machines {
+                machine.stop()
+                machine.start()
+                try world.run(for: 5 * second)
+            }
+            try world.expect(world.leader?.scheduler.resumptions[id] == nil, "no obsolete digest")
         }
     }
 

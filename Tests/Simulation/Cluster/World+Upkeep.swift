@@ -88,12 +88,15 @@ extension World {
     func checkAudit(_ change: CatalogChange, by proposer: Leader) {
         guard case .put(let row) = change, row.hasDiverged,
             proposer.catalog[row.id]?.mode == .epochs,
-            row.id != divergedVolume,
-            // That member may have been the only one to know of a partial write, and the leader sees
-            // its removal only while the volume lacks a member.
-            oracle.volumes[row.id]?.hasLostMember != true
-                || row.members.count < row.replication.copies
+            row.id != divergedVolume
         else { return }
+        // The leader sees the removal of a member only while the volume lacks one.
+        if oracle.volumes[row.id]?.hasLostMember == true,
+            row.members.count >= row.replication.copies
+        {
+            tell("a removed member explains the divergence of volume \(row.id)")
+            return coverage.note(.removedMember, in: seed)
+        }
         fail(
             5, "members are reported as diverged although a change explains it: \(describe(row.id))"
         )

@@ -48,7 +48,7 @@ struct ErasureChecker<Map: ClusterMap> {
     ///
     /// One that is blocked or fails does not count, because other jobs may have to make room for it.
     func awaitsRepair(_ note: Note) -> Bool {
-        guard !set.row.encodings.isEmpty, set.isLive, note.obstacle.isEmpty,
+        guard set.isLive, note.obstacle.isEmpty,
             note.errors[.rebuild] == nil, note.errors[.placement] == nil
         else { return false }
         return set.shardSets.contains {

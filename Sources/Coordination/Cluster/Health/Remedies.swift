@@ -80,8 +80,12 @@ package struct Remedies<Map: ClusterMap> {
     }
 
     private func repair(of volume: VolumeHealth) -> [JobRequest] {
-        // The target of a running repair is no longer eligible for another.
-        if [.repair, .rejoin].contains(volume.job?.kind) { return [.repair] }
+        // The target of a running copy is no longer eligible for another. An encode, too, ends with copies.
+        if let job = volume.job,
+            [.repair, .rejoin].contains(job.kind) || volume.set.row.isResizing && job.target != nil
+        {
+            return [.repair]
+        }
         do throws(Obstacle) {
             let set = volume.set
             guard EncodingPlanner(planner: planner, set: set).removalOfStranded() == nil else {
@@ -117,7 +121,7 @@ package struct Remedies<Map: ClusterMap> {
     }
 
     private func lacksServers(for shards: ShardSet) -> Bool {
-        planner.map.connectedServers.count * shards.ratio.parity < shards.ratio.total
+        Protection.limit(of: shards.ratio, over: planner.map.connectedServers.count) < 1
     }
 
     private func resize(_ set: ReplicaSet, to replication: ReplicaPlacement) -> [JobRequest] {

@@ -39,9 +39,8 @@ package struct Intake {
         size = set.members.reduce(0) { max($0, $1.info.size) }
         var limit = map.volumeSizeLimit
         for member in set.members {
-            let preferred = map.preferredVolumeSize(
-                on: member.server.key, diskType: member.diskType)
-            limit = min(limit, preferred ?? .max)
+            limit = min(
+                limit, map.volumeSizeLimit(on: member.server.key, diskType: member.diskType))
         }
         sizeLimit = limit
         closure = isFull ? .full : nil

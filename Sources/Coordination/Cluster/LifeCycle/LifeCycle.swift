@@ -121,7 +121,10 @@ struct LifeCycle<Map: ClusterMap> {
         note.misdated =
             isMisdated && (!set.isEncoded || awaitsTier) ? (fileCount, since ?? now) : nil
         guard !planner.conditions.isWarmingUp, let step = dueStep, set.isWhole else { return nil }
-        guard !yieldsToRepairs(step) else { return nil }
+        if let reason = reasonToYield(of: step) {
+            if step != .encodeFullVolume { note.blockedStep = reason }
+            return nil
+        }
         guard note.mayTry(step.kind, now: now) else {
             if step != .encodeFullVolume { note.blockedStep = note.errors[step.kind] }
             return nil
@@ -147,8 +150,10 @@ struct LifeCycle<Map: ClusterMap> {
         }
     }
 
-    private func yieldsToRepairs(_ step: DueStep) -> Bool {
+    /// Returns why a step yields to the repairs of other volumes, if it does.
+    private func reasonToYield(of step: DueStep) -> String? {
         step.kind == .encode && !planner.scheduler.shardRepairs.isEmpty
+            ? "the shards of other volumes are repaired first" : nil
     }
 
     /// Returns whether the volume can be tiered, or every member has a place on the rule's disk type.
@@ -168,7 +173,7 @@ struct LifeCycle<Map: ClusterMap> {
         } catch {
             if error.kind != .busy { return error.description }
         }
-        if yieldsToRepairs(step) { return "the shards of other volumes are repaired first" }
+        if let reason = reasonToYield(of: step) { return reason }
         let note = planner.scheduler.notes[set.id]
         // A drain or a correction of the placement comes first, even if it is blocked.
         if let earlier = note?.obstacle, !earlier.isEmpty { return earlier }

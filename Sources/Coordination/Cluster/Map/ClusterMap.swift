@@ -211,6 +211,11 @@ extension ClusterMap {
     package var formatBlockers: [StateFormat: String] { [:] }
     package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
 
+    /// Returns the size at which a volume on a server is full.
+    func volumeSizeLimit(on server: ServerKey, diskType: String) -> UInt64 {
+        min(volumeSizeLimit, preferredVolumeSize(on: server, diskType: diskType) ?? .max)
+    }
+
     package var volumeIDs: [VolumeID] {
         let open = connectedServers.flatMap { volumes(on: $0.key) + shardVolumes(on: $0.key) }
         return Set(catalog.volumeIDs + open).sorted()

@@ -16,8 +16,8 @@ package struct ServerShare: Sendable {
     var excess: Double { bytes - wanted }
 
     /// Returns the size at which a volume on this server is full.
-    fileprivate func volumeSize(limit: UInt64) -> Double {
-        Double(min(limit, VacuumReserve.volumeSize(onDiskOf: UInt64(min(capacity, 0x1p63)))))
+    fileprivate func volumeSize(in map: some ClusterMap) -> Double {
+        Double(map.volumeSizeLimit(on: server.key, diskType: diskType))
     }
 
     /// Returns the *spread*: the largest relative deviation of any server from its target usage.
@@ -227,7 +227,7 @@ package struct Balance: Sendable {
             let areServersUneven =
                 ServerShare.spread(shares) > Balance.begin
                 && shares.contains {
-                    $0.excess >= $0.volumeSize(limit: map.volumeSizeLimit)
+                    $0.excess >= $0.volumeSize(in: map)
                 }
             if areServersUneven
                 || map.connectedServers.contains(where: {

@@ -21,6 +21,9 @@ struct Checker<Map: ClusterMap> {
     /// The volume's running job, not counting the control jobs that may run alongside it
     /// (``Job/Kind/isControl``).
     var running: Job? { planner.scheduler.running[set.id] }
+    /// Whether the volume's shards await a repair; it is valid after ``nextJob()``.
+    var awaitsShardRepair: Bool { !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note) }
+    private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
     mutating func nextJob() -> Job? {
         expireNoteEntries()
@@ -39,7 +42,7 @@ struct Checker<Map: ClusterMap> {
         {
             return job
         }
-        let erasure = ErasureChecker(planner: planner, set: set)
+        let erasure = erasure
         if set.row.stage == .converting { return running == nil ? erasure.conversion(&note) : nil }
         let rebuild = erasure.rebuild(&note)
         if let running {

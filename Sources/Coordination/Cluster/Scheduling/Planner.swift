@@ -93,7 +93,10 @@ final class Planner<Map: ClusterMap> {
     /// An encoded volume may first need a setting that the remaining servers can satisfy. A volume
     /// that moves to another rack may have a leftover there, which only needs to rejoin.
     func repair(_ set: ReplicaSet) throws(Obstacle) -> Job {
-        try onAnyDiskType(of: set, usually: set.row.diskType, repairOnOneDiskType)
+        try waitingForRoom { planner throws(Obstacle) in
+            try planner.onAnyDiskType(
+                of: set, usually: set.row.diskType, planner.repairOnOneDiskType)
+        }
     }
 
     /// Plans for the disk type to which the volume can move now, or else for any that it may be on.

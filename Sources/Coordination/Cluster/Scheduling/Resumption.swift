@@ -20,4 +20,12 @@ struct Resumption: Sendable {
                 $0.isWitness && $0.status.map { openIDs.contains($0.openID) } == true
             }
     }
+
+    /// Returns whether all those members have been reopened or replaced, so it cannot hold again.
+    ///
+    /// Its first use does not end it, because further members may return later.
+    func isObsolete(in set: ReplicaSet) -> Bool {
+        set.isWhole && set.isActive
+            && set.members.allSatisfy { $0.status.map { openIDs.contains($0.openID) } == false }
+    }
 }

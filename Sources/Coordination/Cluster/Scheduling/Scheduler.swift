@@ -370,12 +370,11 @@ package struct Scheduler: Sendable {
             planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()
         var note = checker.note
-        let interruptsJob = checker.interruptsJob
+        let (interruptsJob, awaitsShardRepair) = (checker.interruptsJob, checker.awaitsShardRepair)
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
-        if ErasureChecker(planner: planner(map, conditions), set: set).awaitsRepair(note) {
-            shardRepairs.insert(id)
-        }
+        if awaitsShardRepair { shardRepairs.insert(id) }
+        if resumptions[id]?.isObsolete(in: set) == true { resumptions[id] = nil }
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, conditions) {
