@@ -206,7 +206,9 @@ def takeover(lab, files):
     for node in a.masters + a.servers:
         node.start()
     with lab.recorded("Come back") as section:
-        section.wait(1, "fenced"), section.wait(), section.run(), section.wait(says="is healthy")
+        section.wait(1, "fenced")
+        a.run("backup -dir=backup", code=1, says="site is fenced")
+        section.wait(), section.run(), section.wait(says="is healthy")
     files.cluster = b
     files.read_all(), lab.synced(a, files)
 

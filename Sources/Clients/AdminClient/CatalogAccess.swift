@@ -100,10 +100,17 @@ extension AdminSession {
                 + "masters without that flag, and restrict access with -whiteList")
     }
 
-    /// Returns whether the cluster is a standby whose lag is unknown or above `-maxLag`.
-    package func isStandbyBehind() async throws(ClientFailure) -> Bool {
-        let mirror = try await healthSummary()?.mirror
-        return mirror?.role == SiteState.Role.standby.rawValue && mirror?.isBehind == true
+    /// Returns why this site of a mirror may lack changes that the other one has, or `nil` if it does not.
+    package func mirrorShortfall() async throws(ClientFailure) -> String? {
+        guard let mirror = try await healthSummary()?.mirror else { return nil }
+        switch SiteState.Role(rawValue: mirror.role) {
+        case .standby where mirror.isBehind == true:
+            return
+                "this standby is behind, and lacks the primary's latest changes: see `weed mirror status`"
+        case .fenced:
+            return "this site is fenced, and receives no changes: back up the primary instead"
+        default: return nil
+        }
     }
 
     /// Returns the titles of the health issues that make requests fail, or put files at risk.

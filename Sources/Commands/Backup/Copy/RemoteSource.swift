@@ -23,7 +23,7 @@ package struct RemoteSource: BackupSource {
     package func topologyID() async throws -> String { try await cluster.topologyID() }
 
     package func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
-        let lag = try await standbyLag()
+        let shortfall = access == .absent ? nil : try await cluster.mirrorShortfall()
         let found = try await cluster.inventory(
             collection: scope.collection, scope.ids, isExhaustive: true,
             access: access)
@@ -31,14 +31,7 @@ package struct RemoteSource: BackupSource {
         return SourceVolumes(
             sizes: Dictionary(sizes) { first, _ in first },
             unconverted: found.unconverted.map(\.name),
-            gap: found.gap ?? found.divergence ?? lag)
-    }
-
-    /// Returns what a backup lacks if the cluster is a standby that is behind.
-    private func standbyLag() async throws -> String? {
-        guard access != .absent, try await cluster.isStandbyBehind() else { return nil }
-        return
-            "this standby is behind, and lacks the primary's latest changes: see `weed mirror status`"
+            gap: found.gap ?? found.divergence ?? shortfall)
     }
 
     package func issuedIDs() async throws -> IssuedIDs {
