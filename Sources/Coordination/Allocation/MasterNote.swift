@@ -1,0 +1,46 @@
+internal import Model
+
+/// A small document in the Raft state, which masters of earlier releases keep without reading it.
+///
+/// A note is stored like the drains, as the entry of a reserved volume id in ``LegacyMembership``.
+/// So writing one prevents no rollback. A forced recovery of the masters clears all notes.
+package enum MasterNote: UInt32, Sendable, CaseIterable {
+    /// The masters of the other site of a mirror.
+    case partner = 1
+    /// The results of backups.
+    case backups = 2
+
+    /// The maximum size of a note in bytes.
+    package static let sizeLimit = 128 << 10
+    /// An entry is a sorted set, so each word spends its two highest bytes on its position.
+    private static let bytesPerWord = 6
+
+    private var id: VolumeID { LegacyMembership.drained - rawValue }
+
+    /// Returns the command that replaces the note; no bytes remove it.
+    package func command(writing bytes: [UInt8]) -> MasterCommand {
+        precondition(bytes.count <= Self.sizeLimit, "note \(self) has \(bytes.count) bytes")
+        guard !bytes.isEmpty else { return .setLegacyMembers(id, []) }
+        var words = [DirectoryID(bits: UInt64(bytes.count))]
+        for start in stride(from: 0, to: bytes.count, by: Self.bytesPerWord) {
+            var word = UInt64(words.count)
+            for index in start..<start + Self.bytesPerWord {
+                word = word << 8 | UInt64(index < bytes.count ? bytes[index] : 0)
+            }
+            words.append(DirectoryID(bits: word))
+        }
+        return .setLegacyMembers(id, words)
+    }
+
+    /// Returns the note's bytes, of which there are none if it is missing or malformed.
+    package func bytes(in state: MasterState) -> [UInt8] {
+        guard let words = state.legacyMembership.members[id], let length = words.first?.bits
+        else { return [] }
+        let bytes = words.dropFirst().flatMap { word in
+            (0..<Self.bytesPerWord).reversed().map {
+                UInt8(truncatingIfNeeded: word.bits >> UInt64(8 * $0))
+            }
+        }
+        return length <= bytes.count ? Array(bytes.prefix(Int(length))) : []
+    }
+}
