@@ -20,6 +20,12 @@ from harness import Answer, multipart
 DELETED = "deleted"
 
 
+class LookupFailure(OSError):
+    def __init__(self, answer: Answer) -> None:
+        super().__init__(f"lookup: {answer.status} {answer.body[:200]!r}")
+        self.status = answer.status
+
+
 def digest(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
@@ -58,14 +64,19 @@ class Files:
         client = vars(self.connections).setdefault(str(port), self.cluster.client(port))
         return client.request(method, path, body, headers)
 
-    def request(self, method: str, fid: str, body: bytes | None = None, headers: dict[str, str] | None = None, query: str = "") -> Answer:
-        """Looks a file up and asks one of its servers. A read tries the next one only if its server was stopped."""
+    def locate(self, method: str, fid: str) -> tuple[list[int], dict[str, str]]:
+        """Returns the ports of a file's servers, and the header with the token that the request needs."""
         master = next((master for master in self.cluster.masters if master.is_running()), self.cluster.masters[0])
         found = self.send(master.port, "GET", f"/dir/lookup?fileId={fid}&read={'yes' if method == 'GET' else 'no'}")
         if found.status != 200:
-            raise OSError(f"lookup: {found.status} {found.body[:200]}")
-        headers = (headers or {}) | {name: value for name, value in found.headers.items() if name == "authorization"}
+            raise LookupFailure(found)
         ports = [int(place["url"].split(":")[1]) for place in found.json()["locations"]]
+        return ports, {name: value for name, value in found.headers.items() if name == "authorization"}
+
+    def request(self, method: str, fid: str, body: bytes | None = None, headers: dict[str, str] | None = None, query: str = "") -> Answer:
+        """Looks a file up and asks one of its servers. A read tries the next one only if its server was stopped."""
+        ports, token = self.locate(method, fid)
+        headers = (headers or {}) | token
         for port in self.random.sample(ports, len(ports)):
             if self.is_up(port):
                 try:
