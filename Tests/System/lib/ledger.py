@@ -191,8 +191,8 @@ def printed_commands(output: str) -> list[str]:
 
 
 def follow(cluster: Cluster, command: str, values: Mapping[str, object] | None = None, code: int | None = 0, says: str = "") -> str:
-    """Runs a printed command without a terminal, and adds nothing to it. `values` replaces its `<placeholders>`."""
-    for placeholder, value in (values or {}).items():
-        command = command.replace(placeholder, str(value))
-    check(not re.search(r"<[^>]*>", command), f"`{command}` has a placeholder that the operator cannot fill in")
+    """Runs a printed command without a terminal, and adds nothing to it. `values` replaces its `<blanks>`."""
+    for blank, value in (values or {}).items():
+        command = command.replace(blank, str(value))
+    check(not re.search(r"<[^>]*>", command), f"`{command}` has a blank that the operator cannot fill in")
     return cluster.offline(*shlex.split(command)[1:], code=code, says=says)
