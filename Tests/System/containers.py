@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Checks the image and the Helm chart without a container engine or a registry: containers.py [--only names,image,api,chart]
+"""Checks the image and the Helm chart without a container engine or a registry: containers.py [--only names,reuse,image,api,chart]
 
   names  The chart keeps its names, selectors and claims, and as a dependency leaves the release's name alone.
+  reuse  The chart renders with the values of each earlier one, as `helm upgrade --reuse-values` makes it, and with none.
   image  buildah builds deploy/Containerfile on a base from debootstrap, and the examples of deploy.py run in it.
   api    helm lints the chart, and a real API server admits its pods under Pod Security "restricted", without a warning.
   chart  The chart runs in the image with all its options: TLS, tokens, two disks, metrics and the backup job. A rolling
@@ -34,8 +35,11 @@ from deploy import ROOT, WEED, Host, Lab, curl, kubelet, skip
 
 CHART, ALL_OPTIONS = ROOT / "deploy/helm/weed", ROOT / "Tests/Fixtures/chart-values.yaml"
 NAME_LAG_SECONDS = 30
+# These are the releases that had a chart.
+RELEASED_CHARTS = {"0.4.0": "1014c485", "0.5.0": "3a88cd4b"}
 PROGRAMS = {
     "names": ["helm"],
+    "reuse": ["helm", "git"],
     "image": ["buildah", "debootstrap"],
     "api": ["helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd"],
     "chart": ["buildah", "debootstrap", "helm"],
@@ -94,6 +98,26 @@ def check_names(scratch):
         'apiVersion: v2\nname: shop\nversion: 1.0.0\ndependencies: [{name: weed, version: "*", condition: weed.enabled}]\n')
     assert {name for _, name in render(scratch, "--set", "weed.enabled=true")} == {"shop-weed", "shop-weed-master", "shop-weed-volume"}
     assert render(scratch, "--set", "weed.fullnameOverride=shop") == render(CHART)
+
+
+def check_reuse(scratch):
+    def render(chart, *values):
+        return run("helm", "template", "weed", chart, *values)
+
+    values, defaults = (deploy.yaml(None, (CHART / name).read_text()) for name in ("values.yaml", "defaults.yaml"))
+    assert values == defaults, "defaults.yaml must have the values of values.yaml"
+    for template in (CHART / "templates").iterdir():
+        assert template.suffix == ".tpl" or template.read_text().startswith('{{- include "weed.defaults" . -}}'), template
+    chart = Path(shutil.copytree(CHART, scratch / "weed"))
+    (chart / "values.yaml").write_text("")
+    assert render(chart) == render(CHART), "a value that a release lacks does not get its default"
+    for version, commit in RELEASED_CHARTS.items():
+        (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{commit}:deploy/helm/weed/values.yaml"))
+        assert ("-whiteList=10.0.0.0/8,127" in render(chart)) == (version == "0.4.0"), f"the white list of {version} has changed"
+        render(chart, "-f", ALL_OPTIONS)
+        mirror = render(chart, "--set", "mirror.peer=a1:9333")
+        assert "-limitMBps=50" in mirror and "-keepDeleted=24h" in mirror, f"the mirror lacks its defaults after {version}"
+    assert "250m" not in render(CHART, "--set", "volume.resources=null"), "resources cannot be removed"
 
 
 def check_api(scratch):
@@ -261,6 +285,8 @@ def run_isolated(part):
     with tempfile.TemporaryDirectory() as directory:
         if part == "names":
             return check_names(Path(directory))
+        if part == "reuse":
+            return check_reuse(Path(directory))
         if part == "api":
             return check_api(Path(directory))
         lab = Lab(directory, "10.0.0.0/24")

@@ -1,4 +1,5 @@
 # docs/operations/containers.md describes the tasks. A misspelled name here is an error.
+# Whoever changes a default of the chart changes it in defaults.yaml too.
 
 # The prefix of all names. The default is the release's name, or <release>-weed for a dependency.
 # Never change it later: the servers would start with new, empty claims.

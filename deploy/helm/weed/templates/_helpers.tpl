@@ -1,3 +1,21 @@
+{{/*
+Adds the values that the release lacks, and must begin every template. With `helm upgrade --reuse-values`, the values of the
+earlier chart take the place of values.yaml.
+*/}}
+{{- define "weed.defaults" -}}
+{{- include "weed.fill" (list .Values (.Files.Get "defaults.yaml" | fromYaml)) -}}
+{{- end }}
+
+{{/* Gives the first of two maps the keys that only the second has. `resources` is left alone, because users remove it with null. */}}
+{{- define "weed.fill" -}}
+{{- $map := first . -}}
+{{- range $key, $value := omit (last .) "resources" -}}
+{{- if not (hasKey $map $key) }}{{ $_ := set $map $key $value }}
+{{- else if and (kindIs "map" $value) (kindIs "map" (get $map $key)) }}{{ include "weed.fill" (list (get $map $key) $value) }}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* The prefix of all names. As a dependency, the chart leaves the release's bare name to the application. */}}
 {{- define "weed.name" -}}
 {{- $isDependency := contains "/charts/" .Template.BasePath -}}
@@ -48,7 +66,6 @@ annotations: {{ toJson . }}
 # Service variables such as WEED_MASTER_PORT would be read as settings.
 enableServiceLinks: false
 automountServiceAccountToken: false
-{{- /* The defaults are here, because `helm upgrade --reuse-values` ignores new ones in values.yaml. */}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
 {{- if not .Values.platformAssignsUser }}
 {{- range list "runAsUser" "runAsGroup" "fsGroup" }}{{ $_ := set $context . 1000 }}{{ end }}

@@ -1,3 +1,4 @@
+{{- include "weed.defaults" . -}}
 {{- if .Values.backup.enabled }}
 apiVersion: v1
 kind: PersistentVolumeClaim

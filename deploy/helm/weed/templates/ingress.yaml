@@ -1,4 +1,5 @@
-{{- if (.Values.ingress).enabled }}
+{{- include "weed.defaults" . -}}
+{{- if .Values.ingress.enabled }}
 {{- $name := printf "%s-public" (include "weed.name" .) }}
 {{- $host := required "ingress.host is missing" .Values.ingress.host }}
 {{- if and .Values.tokens.publicUploads (not .Values.trustedProxies) }}

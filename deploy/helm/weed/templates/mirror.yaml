@@ -1,3 +1,4 @@
+{{- include "weed.defaults" . -}}
 {{- if .Values.mirror.peer }}
 apiVersion: apps/v1
 kind: Deployment

@@ -1,3 +1,4 @@
+{{- include "weed.defaults" . -}}
 {{- if .Values.tls.secret }}
 {{- $authority := "ca = \"/etc/seaweedfs/ca.crt\"" }}
 {{- $identity := "cert = \"/etc/seaweedfs/tls.crt\"\nkey = \"/etc/seaweedfs/tls.key\"" }}

@@ -1,3 +1,4 @@
+{{- include "weed.defaults" . -}}
 {{- $copies := 1 }}
 {{- range splitList "" .Values.replication }}{{ $copies = add $copies (atoi .) }}{{ end }}
 {{- if gt (int $copies) (int .Values.volume.replicas) }}
@@ -26,7 +27,7 @@ spec:
 {{- $name := printf "%s-%s" (include "weed.name" $) $role }}
 {{- $own := index $.Values $role }}
 {{- $isMaster := eq $role "master" }}
-{{- $hasPublicPort := and (not $isMaster) ($.Values.ingress).enabled (not $.Values.tokens.publicUploads) }}
+{{- $hasPublicPort := and (not $isMaster) $.Values.ingress.enabled (not $.Values.tokens.publicUploads) }}
 {{- $disks := $own.disks | default (list (dict "name" "data" "size" $own.size "storageClass" $own.storageClass)) }}
 {{- $paths := list }}
 {{- $types := list }}
