@@ -338,6 +338,39 @@ import Testing
                 "is no member"))
     }
 
+    @Test func `changes that clients make while a volume is restored are no failure`() async throws
+    {
+        let world = try await makeWorld("a")
+        _ = try await world.cluster.volume(1).put([2], at: 2, cookie: 7)
+        _ = try await world.backUp()
+        let target = try ModelCluster(id: "other")
+        let hasChanged = Atomic(false)
+        try await world.restore(1, into: target) {
+            guard target[1] != nil, !hasChanged.exchange(true, ordering: .relaxed) else { return }
+            _ = try await target.volume(1).put([3], at: 1, cookie: 7)
+            _ = try await target.volume(1).removeValue(at: 2, cookie: 7)
+        }
+        var again = RestoreOptions()
+        again.replacesLost = true
+        try await world.restore(1, into: target, again)
+        let comparison = await failure { try await world.restore(1, into: target) }
+        #expect(comparison.contains(/1 changed since.*1 deleted since/))
+        #expect(!comparison.contains("weed restore"))
+        #expect(try await target.content(of: 1).map(\.value) == [[3]])
+    }
+
+    @Test func `a forgotten volume fails a backup only if it had files`() async throws {
+        let world = try await makeWorld("a", "b")
+        try world.cluster.create(VolumeInfo(id: 3))
+        _ = try await world.backUp()
+        world.cluster.catalog.withLock { $0.rows[3] = nil }
+        for _ in 0..<2 { #expect(try await world.backUp().isComplete) }
+        world.cluster.catalog.withLock { $0.rows[2] = nil }
+        let console = RecordingConsole()
+        #expect(try await world.backUp(BackupOptions(), console).failed == [2])
+        #expect(console.text.contains("-replaceLost 2 -master=master:9333` brings back its 1 file"))
+    }
+
     @Test func `a file is restored with cookie 0, but not with a wrong one`() async throws {
         let world = try await makeWorld("a")
         _ = try await world.backUp()

@@ -36,6 +36,8 @@ actor BackupSequence {
     private var saved: [Int: Saved] = [:]
     /// Every `-generations` so far, oldest first.
     private var numbers: [(scope: VolumeScope, keeps: Int)] = []
+    /// The keys that clients have deleted since each volume's last vacuum.
+    private var deleted: [VolumeID: Set<NeedleKey>] = [:]
     /// Requests until a scheduled backup starts during a restore.
     private var countdown = 0
 
@@ -68,7 +70,10 @@ actor BackupSequence {
             if let number = try completeGeneration() {
                 try await restoreElsewhere(number, withFaults: true)
             }
-        default: if let number = try completeGeneration() { try await restoreInPlace(number) }
+        default:
+            guard let number = try completeGeneration() else { return }
+            try await repair(from: number)
+            try await restoreInPlace(number)
         }
     }
 
@@ -103,10 +108,12 @@ actor BackupSequence {
         case 0:
             trace.append("vacuum \(id)")
             try await cluster.volume(id).vacuum()
+            deleted[id] = nil
         case 1:
             // Key 1 stays: a restore leaves out some volumes without files.
-            _ = try await cluster.volume(id).removeValue(
-                at: .random(in: 2...5, using: &random), cookie: 7)
+            let key = NeedleKey.random(in: 2...5, using: &random)
+            if try cluster.volume(id).isLive(key) { deleted[id, default: []].insert(key) }
+            _ = try await cluster.volume(id).removeValue(at: key, cookie: 7)
         default: try await write(to: id)
         }
         if running[id] != nil {
@@ -322,6 +329,24 @@ actor BackupSequence {
         options.isFull = true
         numbers.append((options.scope, 1))
         try await finishBackup(options, isPruning: false)
+    }
+
+    /// Runs the restores that weed advises, which must undo no change that a volume remembers.
+    private func repair(from number: Int) async throws {
+        for row in cluster.volumes where !row.isDown && saved[number]?.volumes[row.info.id] != nil {
+            let id = row.info.id
+            trace.append("repair volume \(id) from \(number)")
+            var options = RestoreOptions()
+            options.replacesDamaged = true
+            options.addsLost = true
+            let before = try await cluster.content(of: id)
+            try await world.restore(number, VolumeScope(volume: id), into: cluster, options)
+            let after = try await cluster.content(of: id)
+            try require(before.allSatisfy(after.contains), "volume \(id) has lost a change")
+            let added = Set(after.map(\.key)).subtracting(before.map(\.key))
+            try require(
+                added.isDisjoint(with: deleted[id] ?? []), "volume \(id) has undone a delete")
+        }
     }
 
     /// Takes a volume of the live cluster back to a generation, as far as `-overwrite` does.

@@ -8,6 +8,7 @@ enum PlantedBug: String, CaseIterable {
     case unavailableVolumesAreLeftOut
     case metadataIsNotCompared
     case restoreSendsTheBackupsTTL
+    case deletesAreNotListed
 }
 
 /// Counts the steps of one command, and stops it at one of them as a kill would.

@@ -45,6 +45,8 @@ struct ModelConnection: Sendable {
 extension ModelConnection: BackupSource {
     var name: String { "master:9333" }
 
+    var hasCatalog: Bool { true }
+
     func rules() -> [CollectionRule]? { nil }
 
     func leaderTime() async -> StatedTime? {
@@ -227,6 +229,16 @@ extension ModelConnection: RestoreTarget {
             }
         } catch {
             return FileStatus(.unreachable("\(error)"))
+        }
+    }
+
+    func deletedKeys(of name: VolumeName, on node: PeerAddress) async throws -> Set<NeedleKey> {
+        try await request {
+            guard bug != .deletesAreNotListed else { return [] }
+            let volume = try cluster.volume(name.id)
+            try volume.prepareFingerprints()
+            let states = try volume.keyStates(from: 0, through: .max, limit: 1000)
+            return Set(states.filter(\.isDeleted).map(\.key))
         }
     }
 

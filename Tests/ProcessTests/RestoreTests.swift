@@ -54,9 +54,12 @@ extension BlackBox {
             try setup.put(three, "later")
 
             let report = try setup.run("restore", code: 1)
-            #expect(
-                report.contains("(\(one)): -missing") && report.contains("(\(two)): -overwrite"))
-            #expect(try setup.run("restore \(two)", code: 1).contains("pass -overwrite"))
+            #expect(report.contains("1 deleted since the backup and left so (\(one))"))
+            #expect(report.contains("1 changed since the backup and left so (\(two))"))
+            #expect(!report.contains("-missing") && !report.contains("-overwrite"))
+            #expect(try setup.run("restore \(two)", code: 1).contains("-overwrite \(two) "))
+            try setup.run("restore -damaged -lost")
+            try setup.run("restore -damaged \(one)", code: 1)
             try setup.run("restore 1,01ffffffff", code: 1)
             #expect(try [one, two].map(setup.get) == ["404", "newer"])
             try setup.run("restore -missing", code: 1)
@@ -68,6 +71,15 @@ extension BlackBox {
                 #expect(file.body.elementsEqual(large.utf8))
                 #expect(headers.allSatisfy { file[$0.name] == $0.value })
                 #expect(file["Last-Modified"] == "Tue, 14 Nov 2023 22:13:20 GMT")
+            }
+        }
+
+        @Test("a directory that is given as an argument leads to -dir")
+        func directoryArgument() throws {
+            let cluster = try AdminCluster(servers: 0)
+            for line in ["backup /srv/b", "backup b", "restore b", "backup verify ./b"] {
+                let result = try cluster.run(line)
+                #expect(result.code == 2 && result.errors.contains(/(with|write) -dir/), "\(line)")
             }
         }
 

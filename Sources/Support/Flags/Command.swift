@@ -242,7 +242,8 @@ extension Command {
             } else {
                 "; available commands: \(known.joined(separator: ", "))"
             }
-        return UsageError("unknown command \(word.debugDescription)\(hint)")
+        let other = flags.advice["<command>"].map { ". \($0)" } ?? ""
+        return UsageError("unknown command \(word.debugDescription)\(hint)\(other)")
     }
 
     private func manual(_ words: ArraySlice<String>, path: String, _ columns: Int) -> String {

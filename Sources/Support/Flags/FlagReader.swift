@@ -58,7 +58,7 @@ public final class FlagReader {
     private var isLocal = false, isFileInherited = false
     private var isCommandLineOnly = false
     private var synonyms: [String: [String]] = [:]
-    private var advice: [String: String] = [:]
+    private(set) var advice: [String: String] = [:]
 
     /// Creates a reader for the arguments after the command name, and loads the options file.
     init(_ arguments: [String], _ sources: FlagSources = .none) {
@@ -183,6 +183,8 @@ extension FlagReader {
     }
 
     /// Adds a sentence to the error for an invalid value of the flag `name`, or for that missing argument.
+    ///
+    /// The advice on `<command>` follows the error for an unknown subcommand.
     public func advise(on name: String, _ text: String) { advice[name] = text }
 
     /// Returns this machine's own default for a flag, or `nil` if it has none.

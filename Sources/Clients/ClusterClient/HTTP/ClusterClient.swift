@@ -103,6 +103,8 @@ package struct ClusterClient: Sendable {
         package var failure: String {
             let text = "status \(status)" + (errorMessage.isEmpty ? "" : ": \(errorMessage)")
             guard [401, 403].contains(status) else { return text }
+            // A server that gives a reason names the remedy too.
+            guard errorMessage.isEmpty else { return "refused with \(text)" }
             return "refused with \(text); add this host to its -whiteList, or set [https.client] "
                 + "in security.toml"
         }

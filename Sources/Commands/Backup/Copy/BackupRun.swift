@@ -158,13 +158,16 @@ package struct BackupRun {
         for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
         try pruner.save()
         try directory.save(generation)
-        if let rules { try SavedRules(in: directory).save(rules, generation: generation.number) }
+        let commands = SuggestedCommands(directory: directory.path, master: source.name)
+        if let rules {
+            try SavedRules(in: directory).save(rules, generation: generation.number, commands)
+        }
         let total = volumes.reduce(0) { $0 + $1.size }
         let meter = directory.console.meter("backup", total: total)
         defer { meter.finish() }
         var saver = VolumeSaver(
             source: source, directory: directory, options: options, generation: generation.number,
-            meter: meter)
+            commands: commands, meter: meter)
         var (done, failed, deleted) = (UInt64(0), unknown, [VolumeID]())
         for id in failed { report(id, .failure(absence(of: [id]))) }
         for (name, size) in volumes {

@@ -10,6 +10,8 @@ package import VolumeCopy
 package protocol BackupSource: Sendable {
     /// The leader's address, for messages.
     var name: String { get }
+    /// Whether the leader also knows the volumes whose servers are down, until they are forgotten.
+    var hasCatalog: Bool { get }
     /// Returns the id that identifies the cluster, or an empty string if the leader reports none.
     func topologyID() async throws -> String
     /// Returns the volumes in `scope`, including unreachable ones; throws if they cannot be listed.

@@ -20,6 +20,8 @@ package struct RemoteSource: BackupSource {
 
     package var name: String { cluster.leader.http }
 
+    package var hasCatalog: Bool { access == .available }
+
     package func topologyID() async throws -> String { try await cluster.topologyID() }
 
     package func volumes(in scope: VolumeScope) async throws -> SourceVolumes {

@@ -16,6 +16,7 @@ struct VolumeCopier {
     /// The replicas that responded, in order of preference; never empty.
     let sources: [SourceReplica]
     let options: BackupOptions
+    let commands: SuggestedCommands
     let console: any Console
     /// Called with the size of each piece received.
     let onProgress: @Sendable (Int) -> Void
@@ -66,13 +67,15 @@ struct VolumeCopier {
     /// Backups of the rolled-back replica would eventually displace the older generations that
     /// still have the lost files.
     private func refuseRollback() async throws {
-        guard !options.isFull, sources.count == 1, let last = try history.newest()?.content?.source,
-            let sign = try await sources[0].rollback(since: last)
+        guard !options.isFull, sources.count == 1, let backup = try history.newest(),
+            let last = backup.content?.source, let sign = try await sources[0].rollback(since: last)
         else { return }
         throw ClientFailure(
-            "its data file on \(last.node) \(sign), so it has lost changes: see `weed restore "
-                + "-volumeId=\(info.id)`, then back it up with -full. If you have copied it back from "
-                + "a mirror's other site, restore nothing, and only back it up with -full")
+            "its data file on \(last.node) \(sign), so it may have lost changes. "
+                + "\(commands.restore("\(info.id)", from: backup.generation)) only compares it with "
+                + "the backup, and says how to put them back; skip that if the volume was copied back "
+                + "from a mirror's other site. Then \(commands.fullBackup(of: info.id)) resumes its backups"
+        )
     }
 
     private func first(

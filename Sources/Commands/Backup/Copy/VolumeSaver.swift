@@ -34,6 +34,7 @@ struct VolumeSaver {
     let directory: BackupDirectory
     let options: BackupOptions
     let generation: Int
+    let commands: SuggestedCommands
     let meter: any ProgressMeter
     var failures: [PeerAddress: Int] = [:]
 
@@ -81,7 +82,9 @@ struct VolumeSaver {
         else { return }
         throw ClientFailure(
             "its id was that of a volume in collection \"\(last.collection)\", whose generations "
-                + "are kept; pass -volumeId=\(info.id) -full to let them age out")
+                + "are kept; \(commands.fullBackup(of: info.id)) backs up the new volume, after which "
+                + "later runs delete the old one's \(Quantity.count(try history.generations().count, "generation"))"
+        )
     }
 
     /// Returns the replicas that respond to a status request, or throws if none does.
@@ -114,7 +117,7 @@ struct VolumeSaver {
         let copied = Atomic(0)
         let copier = VolumeCopier(
             info: served, history: history, generation: generation, sources: replicas,
-            options: options, console: directory.console
+            options: options, commands: commands, console: directory.console
         ) { [meter] count in
             copied.add(count, ordering: .relaxed)
             meter.advance(UInt64(count))
@@ -131,31 +134,41 @@ struct VolumeSaver {
         try history.commit(
             content, of: members.info, generation: generation, servedAs: served.replication)
         let difference =
-            "its replicas differ, and only the one on \(content.source.node) was copied; see `weed "
-            + "volume merge \(served.id)`"
+            "its replicas differ, and only the one on \(content.source.node) was copied; "
+            + "\(commands.weed("volume merge \(served.id)")) shows the differences"
         if let problem = content.loss ?? (members.differ ? difference : nil) {
             return .partial(problem)
         }
         return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
     }
 
+    /// Returns the failure for a volume that the leader no longer knows, with both ways out.
+    private func loss(of last: VolumeBackup, _ files: UInt64, _ history: VolumeHistory) throws
+        -> ClientFailure
+    {
+        let generations = Quantity.count(try history.generations().count, "generation")
+        let links = "\(directory.path)/\(last.name)".shellWord + ".*"
+        return ClientFailure(
+            "it is on no connected server, and its generations are kept. If it is lost, "
+                + commands.replaceLost(last.volume, from: last.generation, files: files)
+                + ". Only if you no longer want them, `rm -r -- \(history.folder.shellWord) \(links)` "
+                + "deletes its \(generations)")
+    }
+
     /// Records the deletion of a volume that the cluster no longer has.
     ///
-    /// Throws unless the volume is known to be deleted or expired, as it may just be unreachable.
+    /// Throws unless the volume is known to be deleted or expired, or was forgotten without files,
+    /// as it may just be unreachable.
     private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) async throws -> Outcome {
         guard let last = try history.newestIntact() else {
             guard isDeleted else { throw ClientFailure("it is on no connected server") }
             try history.discardIncoming()
             return .deleted
         }
-        let time = await source.trustedTime()
-        guard isDeleted || history.hasExpired(last, at: time) else {
-            throw ClientFailure(
-                "it is on no connected server, and its generations are kept; if it is lost, run "
-                    + "weed restore -dir=\(directory.path.shellWord) -volumeId=\(last.name.id) -replaceLost; "
-                    + "only if you no longer want its files, remove \(history.folder) and "
-                    + "\(directory.path)/\(last.name).*"
-            )
+        if !isDeleted, !history.hasExpired(last, at: await source.trustedTime()) {
+            let files = try history.fileCount(of: last)
+            // Without a catalog, the leader does not know a volume whose server is merely down.
+            guard files == 0, source.hasCatalog else { throw try loss(of: last, files, history) }
         }
         // An interrupted run of this generation may have saved the volume's only backup. Keep that
         // backup, and let the next generation record the deletion.

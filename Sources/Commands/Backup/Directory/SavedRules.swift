@@ -20,13 +20,14 @@ package struct SavedRules {
     }
 
     /// Saves the cluster's rules, and keeps the earlier file if it has any that are gone.
-    func save(_ rules: [CollectionRule], generation: Int) throws {
+    func save(_ rules: [CollectionRule], generation: Int, _ commands: SuggestedCommands) throws {
         let (disk, saved) = (directory.disk, try? read())
         guard saved != rules else { return }
         guard !rules.isEmpty else {
             return directory.console.notice(
-                "the cluster has no rules, so \(path) stays as it is: restore them with `weed "
-                    + "collection set -from=\(path.shellWord)`, or delete that file")
+                "the cluster has no rules, so \(path) stays as it is: restore them with "
+                    + "\(commands.weed("collection set -from=\(path.shellWord)")), or delete that file"
+            )
         }
         let kept = "\(directory.path)/rules-before-\(generation).json"
         let names = Set(rules.map(\.name))

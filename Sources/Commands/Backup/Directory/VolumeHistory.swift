@@ -101,6 +101,15 @@ struct VolumeHistory: Sendable {
         return (try? image?.contains { $0.needle?.isDisposable(at: time) != true }) == false
     }
 
+    /// Reads the data file of a backup, and returns how many files it has.
+    func fileCount(of backup: VolumeBackup) throws -> UInt64 {
+        guard let content = backup.content else { return 0 }
+        let image = try VolumeImage(path(of: content.file), volume: volume, length: content.length)
+        // A damaged data file may hide files, so it never counts as empty.
+        let isReadable = image.length == content.length && image.gaps.isEmpty
+        return max(image.fileCount, isReadable ? 0 : 1)
+    }
+
     func discardIncoming() throws {
         guard disk.exists(incoming) else { return }
         // The entries may be index folders, so remove each one separately.

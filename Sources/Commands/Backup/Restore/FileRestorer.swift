@@ -6,9 +6,12 @@ internal import Needles
 struct FileRestorer: Sendable {
     enum Outcome: Sendable, Hashable {
         case same, restored
-        /// The file is absent from the cluster (`missing`) or differs from the backup (`changed`),
-        /// and was not restored.
-        case missing, changed
+        /// The cluster lacks the file. It is `deleted` if a replica still records its deletion.
+        case missing, deleted
+        /// A replica has another intact version, which is `older` if its modification time is.
+        case changed, older
+        /// A replica cannot read the file, and none has another version.
+        case unreadable
         /// The cluster has another file, with another cookie, under the same key.
         case keyInUse
         /// The backup has no usable version of the file.
@@ -16,58 +19,83 @@ struct FileRestorer: Sendable {
         case failed(String)
     }
 
-    /// How many files had each outcome.
-    struct Tally {
-        var counts: [Outcome: Int] = [:]
-        /// The first few file ids for each outcome other than `same`.
-        var examples: [Outcome: [String]] = [:]
-
-        subscript(outcome: Outcome) -> Int { counts[outcome] ?? 0 }
-
-        /// Whether the cluster already had every usable file of the backup.
-        var hadAllFiles: Bool {
-            [.restored, .missing, .changed, .keyInUse].allSatisfy { self[$0] == 0 }
-        }
-    }
-
     /// The number of files processed concurrently, and the number of keys per page.
     private static let parallel = 32
     private static let page = 4096
-    private static let examples = 10
 
     let target: any RestoreTarget
     let volume: VerifiedVolume
     let members: [PeerAddress]
     /// The TTL that the volume gives to files without their own.
     let volumeTTL: TimeToLive
-    let options: RestoreOptions
+    var options: RestoreOptions
     let console: any Console
 
-    /// Processes all files page by page, and throws after the first page with a failure.
-    func restoreAll() async throws -> Tally {
-        let image = volume.image
+    /// Processes all files, and throws after the first page with a failure.
+    func restoreAll() async throws -> Differences {
+        var differences = Differences()
+        var missing: [FileID] = []
+        func note(_ id: FileID, _ outcome: Outcome) {
+            if outcome == .missing { missing.append(id) } else { differences.add(id, outcome) }
+        }
+        // The deletes are read after the comparison, so that they include those made during it.
+        func takeUndeleted() async throws -> [FileID] {
+            guard !missing.isEmpty else { return [] }
+            defer { missing = [] }
+            var deleted: Set<NeedleKey> = []
+            for node in members {
+                deleted.formUnion(try await target.deletedKeys(of: volume.backup.name, on: node))
+            }
+            for id in missing where deleted.contains(id.key) { differences.add(id, .deleted) }
+            return missing.filter { !deleted.contains($0.key) }
+        }
+        try await processAll(note)
+        if options.addsLost {
+            var adding = self
+            adding.options.addsMissing = true
+            let keys = try await takeUndeleted().map(\.key)
+            for start in stride(from: 0, to: keys.count, by: FileRestorer.page) {
+                try await adding.process(Array(keys[start...].prefix(FileRestorer.page)), note)
+            }
+        }
+        for id in try await takeUndeleted() { differences.add(id, .missing) }
+        return differences
+    }
+
+    /// Returns whether the replicas have every usable file exactly as the backup has it.
+    func hasAllFiles() async throws -> Bool {
+        var hasAll = true
+        try await processAll { _, outcome in
+            if ![.same, .expired, .damaged].contains(outcome) { hasAll = false }
+        }
+        return hasAll
+    }
+
+    private func processAll(_ note: (FileID, Outcome) -> Void) async throws {
         let bar = console.meter(
-            "comparing volume \(volume.backup.volume)", total: image.fileCount,
+            "comparing volume \(volume.backup.volume)", total: volume.image.fileCount,
             unit: .items("files"))
         defer { bar.finish() }
-        var (tally, next) = (Tally(), NeedleKey?(0))
+        var next = NeedleKey?(0)
         while let first = next {
-            let page = try image.keys(from: first, limit: FileRestorer.page)
-            var failure: String?
-            await OrderedWork.run(page.keys, parallel: FileRestorer.parallel) { key in
-                await restore(key)
-            } deliver: { id, outcome in
+            let page = try volume.image.keys(from: first, limit: FileRestorer.page)
+            try await process(page.keys) { id, outcome in
                 bar.advance(1)
-                if case .failed(let text) = outcome { return failure = failure ?? "\(id): \(text)" }
-                tally.counts[outcome, default: 0] += 1
-                if outcome != .same, tally[outcome] <= FileRestorer.examples {
-                    tally.examples[outcome, default: []].append("\(id)")
-                }
+                note(id, outcome)
             }
-            if let failure { throw ClientFailure(failure) }
             next = page.next
         }
-        return tally
+    }
+
+    private func process(_ keys: [NeedleKey], _ note: (FileID, Outcome) -> Void) async throws {
+        var failure: String?
+        await OrderedWork.run(keys, parallel: FileRestorer.parallel) { key in
+            await restore(key)
+        } deliver: { id, outcome in
+            if case .failed(let text) = outcome { return failure = failure ?? "\(id): \(text)" }
+            note(id, outcome)
+        }
+        if let failure { throw ClientFailure(failure) }
     }
 
     private func restore(_ key: NeedleKey) async -> (FileID, Outcome) {
@@ -95,33 +123,47 @@ struct FileRestorer: Sendable {
             let differing = try await differences(from: needle)
             guard let node = differing.first?.node else { return .same }
             guard !file.isExpired else { return .expired }
-            let isMissing = differing.allSatisfy { $0.found == .missing }
+            let isMissing = differing.allSatisfy { $0.status.file == .missing }
             // If damage to the backup may have destroyed a newer version of the file, do not
             // overwrite the cluster's version.
             guard isMissing || !volume.mayBeOutdated(file) else { return .damaged }
-            for case .there(let cookie, _, _) in differing.map(\.found)
-            where cookie != needle.cookie {
-                return .keyInUse
-            }
-            guard isMissing ? options.addsMissing : options.overwrites else {
-                return isMissing ? .missing : .changed
-            }
+            let found = outcome(of: differing.map(\.status), needle)
+            guard options.writes(over: found) else { return found }
             try await prepare()
             if options.isDryRun { return .restored }
-            guard try await send(file, to: node) else {
+            guard try await send(file, to: node, overwrites: options.overwrites || !isMissing)
+            else {
                 return options.overwrites ? .keyInUse : .changed
             }
-            guard let other = try await differences(from: needle).first else { return .restored }
+            let remaining = try await differences(from: needle)
+            guard let other = remaining.first else { return .restored }
+            // A client may have changed or deleted the file as soon as it was back.
+            let after = outcome(of: remaining.map(\.status), needle)
+            guard after == .unreadable else { return after }
             return .failed("it was written, but \(other.node.http) does not return it")
         } catch {
             return .failed("\(error)")
         }
     }
 
+    /// Classifies a file by the replicas on which it differs from `needle`.
+    private func outcome(of statuses: [FileStatus], _ needle: StoredNeedle) -> Outcome {
+        var times: [UInt64] = []
+        for status in statuses {
+            guard case .there(let cookie, _, _) = status.file else { continue }
+            guard cookie == needle.cookie else { return .keyInUse }
+            times.append(status.modified)
+        }
+        guard let newest = times.max() else {
+            return statuses.contains { $0.file == .missing } ? .missing : .unreadable
+        }
+        return newest > 0 && newest < needle.lastModified ?? 0 ? .older : .changed
+    }
+
     /// Returns the replicas whose file differs from `needle`; each server verifies the file's data.
     private func differences(
         from needle: StoredNeedle
-    ) async throws -> [(node: PeerAddress, found: FoundFile)] {
+    ) async throws -> [(node: PeerAddress, status: FileStatus)] {
         var statuses: [(node: PeerAddress, status: FileStatus)] = []
         for node in members {
             let status = await target.stat(needle.id, in: volume.backup.name, on: node)
@@ -133,7 +175,6 @@ struct FileRestorer: Sendable {
         let modified = needle.length == 0 ? 0 : needle.lastModified ?? 0
         let isSameAge = modified == 0 || statuses.contains { $0.status.modified == modified }
         return statuses.filter { !isSameAge || !matches(needle, $0.status) }
-            .map { ($0.node, $0.status.file) }
     }
 
     /// Returns whether a server's file has the same content and metadata as `needle`.
@@ -152,10 +193,12 @@ struct FileRestorer: Sendable {
     }
 
     /// Writes the file, or returns `false` if a client has written it in the meantime.
-    private func send(_ file: VolumeImage.File, to node: PeerAddress) async throws -> Bool {
+    private func send(_ file: VolumeImage.File, to node: PeerAddress, overwrites: Bool) async throws
+        -> Bool
+    {
         try await target.write(
             { [image = volume.image] in try await image.send([file.range], $0) },
             version: volume.image.version, to: volume.backup.volume, on: node,
-            overwrites: options.overwrites)
+            overwrites: overwrites)
     }
 }

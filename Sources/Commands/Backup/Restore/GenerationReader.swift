@@ -110,7 +110,7 @@ package struct GenerationReader: Sendable {
         let last = (try? history.newestWithContent())?.generation
         return ClientFailure(
             "generation \(number) does not have volume \(history.volume)"
-                + (last.map { ": try -generation=\($0)" } ?? ""))
+                + (last.map { ": try -generation=\($0) with only this volume" } ?? ""))
     }
 
     /// Reads a backup's whole data file, and returns it with a description of any damage.
@@ -139,11 +139,10 @@ package struct GenerationReader: Sendable {
                 parts.append(
                     "\(Quantity.size(unknown)) cannot be read, so files may be missing or outdated")
             }
-            problem = parts.joined(separator: "; ") + "; `weed backup -full` makes a new copy"
+            problem = parts.joined(separator: "; ")
         }
         return VerifiedVolume(
-            backup: backup, image: image, hasHarmlessGaps: isIntact && content.gapBytes == 0,
-            problem: problem)
+            backup: backup, image: image, isIntact: isIntact, problem: problem)
     }
 
     /// Verifies the backup of every volume in `scope`, and passes each result to `report`.
@@ -154,7 +153,13 @@ package struct GenerationReader: Sendable {
         for backup in try backups(of: expected, report) {
             do {
                 let volume = try open(backup)
-                if let problem = volume.problem { throw ClientFailure(problem) }
+                if let problem = volume.problem {
+                    // A new copy cannot help with what the cluster had already lost.
+                    guard !volume.isIntact else { throw ClientFailure(problem) }
+                    let commands = SuggestedCommands(directory: directory.path, master: nil)
+                    throw ClientFailure(
+                        "\(problem); \(commands.fullBackup(of: backup.volume)) makes a new copy")
+                }
                 let files = Quantity.count(volume.image.fileCount, "file")
                 report(
                     backup.volume, .success("\(files) of generation \(backup.generation) verified"))

@@ -57,6 +57,9 @@ struct NamedFiles {
         }
         let row = try await run.target.requireVolume(id.volume)
         let restorer = try run.restorer(of: volume, row, run.options)
+        func command(_ flag: String) -> String {
+            run.commands.restore("\(id)", from: volume.backup.generation, [flag])
+        }
         switch await restorer.restore(file, prepare: restoreChunks) {
         case .restored where volume.mayBeOutdated(file):
             throw ClientFailure("the backup is damaged: what was put back may be an older version")
@@ -68,11 +71,18 @@ struct NamedFiles {
             try await restoreChunks()
             return hasWritten
         case .keyInUse: throw ClientFailure("its key belongs to another file")
-        case .changed:
+        case .changed, .older:
             throw ClientFailure(
-                "it was changed since the backup, or is damaged: pass -overwrite to replace it")
+                "it was changed since the backup: \(command("-overwrite")) discards the present "
+                    + "version of this 1 file")
+        case .unreadable:
+            throw ClientFailure(
+                "it is unreadable in the cluster: \(command("-damaged")) replaces it with the "
+                    + "backup's version")
+        case .missing, .deleted:
+            throw ClientFailure("it is not in the cluster, so a client may have deleted it")
         case .failed(let text): throw ClientFailure(text)
-        case .missing, .expired: throw ClientFailure("its TTL has run out")
+        case .expired: throw ClientFailure("its TTL has run out")
         }
     }
 

@@ -21,6 +21,8 @@ package struct RemoteTarget: RestoreTarget {
         self.cluster = cluster
     }
 
+    package var name: String { cluster.leader.http }
+
     package func topologyID() async throws -> String { try await cluster.topologyID() }
 
     package func raise(_ ids: IssuedIDs) async throws {
@@ -101,6 +103,16 @@ package struct RemoteTarget: RestoreTarget {
     {
         await ReplicaReader(address: node, channels: cluster.channels)
             .stat(key, in: volume, acceptsLoss: true)
+    }
+
+    package func deletedKeys(of volume: VolumeName, on node: PeerAddress) async throws -> Set<
+        NeedleKey
+    > {
+        var keys: Set<NeedleKey> = []
+        try await cluster.channels.readIndex(of: volume, on: node, timeout: nil) { row in
+            if row.isDelete { keys.insert(row.key) } else { keys.remove(row.key) }
+        }
+        return keys
     }
 
     package func write(

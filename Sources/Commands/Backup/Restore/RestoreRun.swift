@@ -3,20 +3,6 @@ package import ClusterClient
 package import Model
 internal import Needles
 
-package struct RestoreOptions: Sendable {
-    package var addsMissing = false
-    package var overwrites = false
-    package var replacesLost = false
-    /// Whether the run only compares, and reports what it would write.
-    package var isDryRun = false
-    /// Overrides for the settings of volumes that the restore creates.
-    package var replication: ReplicaPlacement?
-    package var ttl: TimeToLive?
-    package var diskType: String?
-
-    package init() {}
-}
-
 /// One run of `weed restore`, which restores volumes or files from a backup into a cluster.
 package struct RestoreRun {
     /// The number of extra ids to skip when restoring into a different cluster, because the
@@ -24,6 +10,10 @@ package struct RestoreRun {
     private static let margin = IssuedIDs(maxVolumeId: 1 << 10, maxFileKey: 1 << 32)
     /// The exclusive upper bound of the keys that masters issue.
     private static let keyLimit: NeedleKey = 1 << 63
+    /// The outcomes that a volume's result names, with the safest remedy first.
+    private static let reportedOutcomes: [FileRestorer.Outcome] = [
+        .unreadable, .missing, .older, .changed, .deleted, .keyInUse, .damaged,
+    ]
 
     let target: any RestoreTarget
     let reader: GenerationReader
@@ -33,6 +23,10 @@ package struct RestoreRun {
         from reader: GenerationReader, to target: any RestoreTarget, _ options: RestoreOptions
     ) {
         (self.reader, self.target, self.options) = (reader, target, options)
+    }
+
+    var commands: SuggestedCommands {
+        SuggestedCommands(directory: reader.directory.path, master: target.name)
     }
 
     private var restored: String { options.isDryRun ? "would be restored" : "restored" }
@@ -96,7 +90,8 @@ package struct RestoreRun {
                 maxVolumeId: volume.backup.volume,
                 maxFileKey: volume.image.largestKey(below: RestoreRun.keyLimit)))
         return VolumeInstaller(
-            target: target, volume: volume, options: options, console: reader.directory.console)
+            target: target, volume: volume, options: options, commands: commands,
+            console: reader.directory.console)
     }
 
     func restorer(
@@ -128,42 +123,35 @@ package struct RestoreRun {
             }
         }
         var row = try await target.requireVolume(volume.backup.volume)
-        // If the volume was just created, compare without writing. Any difference comes from a
-        // concurrent client write.
-        var tally = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
+        // A volume that was just created takes clients' changes at once, which must not be undone.
+        var found = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
             .restoreAll()
-        if !isNew, row.awaitsReplicas, tally.hadAllFiles {
+        if !isNew, row.awaitsReplicas, found.lackedNothing {
             if options.isDryRun { return "would get its missing replicas" }
             try await installer.complete(row, as: row.info.replication)
             row = try await target.requireVolume(row.volume)
-            tally = try await restorer(of: volume, row, RestoreOptions()).restoreAll()
+            found = try await restorer(of: volume, row, RestoreOptions()).restoreAll()
         }
-        let files = Quantity.count(tally[.same] + (options.isDryRun ? 0 : tally[.restored]), "file")
+        let files = Quantity.count(found[.same] + (options.isDryRun ? 0 : found[.restored]), "file")
         var text =
-            (isNew ? "created, " : tally[.restored] > 0 ? "\(tally[.restored]) \(restored), " : "")
+            (isNew ? "created, " : found[.restored] > 0 ? "\(found[.restored]) \(restored), " : "")
             + "\(files) verified on \(Quantity.count(row.members.count, "replica"))"
-        if tally[.expired] > 0 { text += ", \(tally[.expired]) expired" }
-        let problems = problems(tally) + [volume.problem, row.absence].compactMap(\.self)
+        if found[.expired] > 0 { text += ", \(found[.expired]) expired" }
+        let accepted = isNew ? [.changed, .older, .deleted] : options.acceptedOutcomes
+        var problems: [String] = []
+        for outcome in RestoreRun.reportedOutcomes {
+            guard let summary = found.summary(of: outcome) else { continue }
+            if accepted.contains(outcome) {
+                text += ", \(summary)"
+            } else {
+                let remedy = found.remedy(for: outcome, in: volume.backup, commands)
+                problems.append(summary + (remedy.map { ": \($0)" } ?? ""))
+            }
+        }
+        problems += [volume.problem, row.absence].compactMap(\.self)
         guard problems.isEmpty else {
             throw ClientFailure(([text] + problems).joined(separator: "; "))
         }
         return text
-    }
-
-    private func problems(_ tally: FileRestorer.Tally) -> [String] {
-        let kinds: [(FileRestorer.Outcome, String, String)] = [
-            (.missing, "deleted or lost since the backup", ": -missing puts them back"),
-            (.changed, "changed since the backup, or damaged", ": -overwrite replaces them"),
-            (
-                .keyInUse, "not restored",
-                ": their keys belong to other files, so restore into an empty cluster"
-            ),
-            (.damaged, "damaged in the backup", ""),
-        ]
-        return kinds.filter { tally[$0.0] > 0 }.map { outcome, what, advice in
-            let examples = tally.examples[outcome] ?? []
-            let more = tally[outcome] > examples.count ? " ..." : ""
-            return "\(tally[outcome]) \(what) (\(examples.joined(separator: " "))\(more))\(advice)"
-        }
     }
 }

@@ -7,6 +7,8 @@ package typealias ByteStream = @Sendable (([UInt8]) async throws -> Void) async 
 
 /// The cluster operations that a restore needs.
 package protocol RestoreTarget: Sendable {
+    /// The leader's address, for messages.
+    var name: String { get }
     func topologyID() async throws -> String
     /// Raises the masters' counters, so that they issue only ids above `ids`.
     func raise(_ ids: IssuedIDs) async throws
@@ -26,6 +28,8 @@ package protocol RestoreTarget: Sendable {
     func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws
     /// Asks the server `node` to read and verify a file, and returns the file's status.
     func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async -> FileStatus
+    /// Returns the keys whose deletion the replica on `node` records, as it does until a vacuum.
+    func deletedKeys(of volume: VolumeName, on node: PeerAddress) async throws -> Set<NeedleKey>
     /// Writes a raw record of format `version` to all members, through the server `node`.
     ///
     /// Returns `false` if the file exists and was not replaced. A file is replaced only if

@@ -5,12 +5,14 @@ internal import Needles
 struct VerifiedVolume: Sendable {
     let backup: VolumeBackup
     let image: VolumeImage
+    /// Whether the data file is as the backup run wrote it.
+    let isIntact: Bool
     /// Whether it is certain that no write or delete was lost in a gap (an unreadable range) of the
     /// data file.
     ///
     /// This is true if the backup run recorded no loss in gaps, and the data file has not changed
     /// since.
-    let hasHarmlessGaps: Bool
+    var hasHarmlessGaps: Bool { isIntact && backup.content?.gapBytes == 0 }
     /// A description of missing or damaged data, or `nil` if the volume is intact.
     let problem: String?
 

@@ -23,6 +23,7 @@ struct VolumeInstaller {
     let target: any RestoreTarget
     let volume: VerifiedVolume
     let options: RestoreOptions
+    let commands: SuggestedCommands
     let console: any Console
 
     private var id: VolumeID { volume.backup.volume }
@@ -38,7 +39,10 @@ struct VolumeInstaller {
         guard row.hasMembers || row.isDeleted || row.missing.isEmpty || options.replacesLost else {
             throw ClientFailure(
                 "not restored: its replicas on \(row.missing.map(\.node).listed(8)) are not connected "
-                    + "and may have newer files; start them, or pass -replaceLost")
+                    + "and may have newer files; start them if you can. If they are lost for good, "
+                    + commands.replaceLost(
+                        id, from: volume.backup.generation, files: volume.image.fileCount,
+                        options.overrideFlags))
         }
         return row
     }
@@ -158,14 +162,17 @@ struct VolumeInstaller {
                 if replica.files == 1, await restorer.restore(file) == .same { return node }
             case .allFiles:
                 guard replica.files ?? .max <= volume.image.fileCount else { continue }
-                if try await restorer.restoreAll().hadAllFiles { return node }
+                if try await restorer.hasAllFiles() { return node }
             }
         }
         guard let other = replicas.first else { return nil }
+        let selection = "-node=\(other.node.shellWord) \(id)"
+        let files = Quantity.count(other.files ?? 0, "file")
         throw ClientFailure(
             "not restored: \(other.node) has a replica that is no member and differs from the "
-                + "backup; use it with `weed volume accept -node=\(other.node.shellWord) \(id)`, or delete it"
-        )
+                + "backup. If it is the newer one, \(commands.weed("volume accept \(selection)")) "
+                + "serves its \(files), which revives any of them that were deleted since. "
+                + "Otherwise move its files out of the data directory, and restart that server")
     }
 
     /// Asks the leader for a server for the first replica, excluding the servers in `failed`.

@@ -36,6 +36,7 @@ struct BackupCommand: Previewable {
     private let invocation: Invocation
 
     init(_ flags: FlagReader) {
+        flags.advise(on: "<command>", "Name the backup directory with -dir.")
         masters = MasterList(flags)
         directory = flags.path("dir", default: ".", "The backup directory; created if necessary.")
         generations = flags.optional(

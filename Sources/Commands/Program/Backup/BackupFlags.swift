@@ -9,16 +9,30 @@ internal import StorageCommands
 struct ScopeFlags: Sendable {
     private var numbers: VolumeArguments
     private let collection: String?
+    /// An argument that names no volume, and so was probably meant as the directory.
+    private let stray: String?
 
-    /// Consumes the arguments that name volumes, so other flags must be read first.
-    init(_ flags: FlagReader) {
+    /// Consumes the arguments, so other flags must be read first.
+    init(_ flags: FlagReader, leavesFileIDs: Bool = false) {
         collection = flags.optional("collection", VolumeArguments.collectionHelp)
         numbers = VolumeArguments(flag: flags, all: "-1")
-        numbers.readArguments(flags, where: VolumeArguments.isNumeric)
+        var stray: String?
+        numbers.readArguments(flags) { word in
+            if VolumeArguments.isNumeric(word) { return true }
+            if word.first?.isNumber == true, word.contains(",") { return !leavesFileIDs }
+            stray = stray ?? word
+            return true
+        }
+        self.stray = stray
     }
 
     func scope() throws(UsageError) -> VolumeScope {
-        VolumeScope(ids: try numbers.ids(), givenCollection: collection)
+        if let stray {
+            throw UsageError(
+                "Unexpected argument '\(stray)'. If it is the backup directory, write "
+                    + "-dir=\(stray.shellWord)")
+        }
+        return VolumeScope(ids: try numbers.ids(), givenCollection: collection)
     }
 }
 

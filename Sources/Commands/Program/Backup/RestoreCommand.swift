@@ -13,13 +13,15 @@ struct RestoreCommand: Previewable {
         details: """
             weed restore -dir=/backup -dryRun
             weed restore -dir=/backup
-            weed restore -dir=/backup -generation=12 -collection=pics -missing
+            weed restore -dir=/backup -damaged 3 5-7
             weed restore -dir=/backup -generation=12 3,01637037d6
 
             Volumes that the cluster lacks are created with their ids and replication. One that \
-            it has is only compared, unless -missing or -overwrite is given. Nothing is deleted. \
-            Every restored file is read back. It exits with 1 if a file of the backup is not in \
-            the cluster afterwards.
+            it has is only compared, unless -damaged, -lost, -missing or -overwrite is given. Only \
+            the last two undo what clients have done. Nothing is deleted, and every restored file is \
+            read back. It exits with 1 if a file of the backup is not in the cluster afterwards. \
+            Clients' later changes are no failure in a volume that it creates, or with -damaged, \
+            -lost or -replaceLost.
             """, DryRun.option(RestoreCommand.init))
 
     let admin: AdminFlags
@@ -27,7 +29,7 @@ struct RestoreCommand: Previewable {
     let generation: Int?
     let scope: ScopeFlags
     let isListing, isVerifying: Bool
-    let addsMissing, overwrites, replacesLost: Bool
+    let replacesDamaged, addsLost, addsMissing, overwrites, replacesLost: Bool
     let settings: SettingFlags
     let disk: String?
     let files: [String]
@@ -37,6 +39,15 @@ struct RestoreCommand: Previewable {
         generation = flags.optional("generation", "The generation; the newest if not given.")
         isListing = flags.isOn("list", "Same as `weed backup list`.")
         isVerifying = flags.isOn("verify", "Same as `weed backup verify`.")
+        replacesDamaged = flags.commandLineOnly {
+            $0.isOn("damaged", "Replace the files that the cluster cannot read, and no others.")
+        }
+        addsLost = flags.commandLineOnly {
+            $0.isOn(
+                "lost",
+                "Put back the files that a volume lacks, except those deleted since its last vacuum."
+            )
+        }
         addsMissing = flags.isOn(
             "missing", "Put back the files that a volume lacks, also those deleted on purpose.")
         overwrites = flags.isOn(
@@ -51,7 +62,7 @@ struct RestoreCommand: Previewable {
         }
         let needsCluster = ![isListing, isVerifying].contains(true)
         admin = AdminFlags(flags, needsCluster: needsCluster)
-        scope = ScopeFlags(flags)
+        scope = ScopeFlags(flags, leavesFileIDs: true)
         files = flags.arguments("fid", isRequired: false, "Only these files, with their chunks.")
     }
 
@@ -62,12 +73,16 @@ struct RestoreCommand: Previewable {
             throw UsageError("give -list or -verify, not both")
         }
         let changes =
-            addsMissing || overwrites || replacesLost || options.replication != nil
+            replacesDamaged || addsLost || addsMissing || overwrites || replacesLost
+            || options.replication != nil
             || options.ttl != nil || disk != nil
         guard !(isListing || isVerifying) || !changes && files.isEmpty else {
             throw UsageError(
                 "-list and -verify restore nothing: they take only -generation, -volumeId and "
                     + "-collection")
+        }
+        guard files.isEmpty || !addsLost else {
+            throw UsageError("-lost takes volumes: a file that you name is put back without it")
         }
         guard files.isEmpty || scope.isEverything else {
             throw UsageError("give file ids, or -volumeId and -collection, not both")
@@ -76,7 +91,9 @@ struct RestoreCommand: Previewable {
 
     private func options() throws(UsageError) -> RestoreOptions {
         var options = RestoreOptions()
-        options.addsMissing = addsMissing || overwrites || !files.isEmpty
+        options.addsMissing = addsMissing || overwrites || !files.isEmpty && !replacesDamaged
+        options.addsLost = addsLost
+        options.replacesDamaged = replacesDamaged
         (options.overwrites, options.replacesLost, options.diskType) = (
             overwrites, replacesLost, disk
         )

@@ -1,0 +1,50 @@
+package import Model
+
+/// What a restore may change.
+package struct RestoreOptions: Sendable {
+    /// Whether to put back every absent file, even a deleted one.
+    package var addsMissing = false
+    /// Whether to put back the absent files whose deletion no replica records.
+    package var addsLost = false
+    /// Whether to replace the files that cannot be read.
+    package var replacesDamaged = false
+    package var overwrites = false
+    package var replacesLost = false
+    /// Whether the run only compares, and reports what it would write.
+    package var isDryRun = false
+    /// Overrides for the settings of volumes that the restore creates.
+    package var replication: ReplicaPlacement?
+    package var ttl: TimeToLive?
+    package var diskType: String?
+
+    package init() {}
+
+    /// Returns whether the backup's version is written for a file that differs in this way.
+    func writes(over outcome: FileRestorer.Outcome) -> Bool {
+        switch outcome {
+        case .missing: addsMissing
+        case .unreadable: replacesDamaged || overwrites
+        case .changed, .older: overwrites
+        default: false
+        }
+    }
+
+    /// The differences in an existing volume that do not fail the restore.
+    ///
+    /// A repair has succeeded although clients went on working, and so has a repeated
+    /// `-replaceLost`. Any other run is to make or find the volume equal to the backup.
+    var acceptedOutcomes: [FileRestorer.Outcome] {
+        if addsMissing || overwrites { return [] }
+        if addsLost || replacesLost { return [.changed, .deleted] }
+        return replacesDamaged ? [.changed, .deleted, .missing, .older] : []
+    }
+
+    /// The flags that repeat the overrides in a suggested command.
+    var overrideFlags: [String] {
+        [
+            replication.map { "-replication=\($0)" },
+            ttl.map { "-ttl=\($0.isNone ? "0" : "\($0)")" },
+            diskType.map { "-disk=\($0.shellWord)" },
+        ].compactMap(\.self)
+    }
+}
