@@ -91,43 +91,72 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, garbage, collection) = (try numbers.ids(), garbage, collection)
+            let ids = try numbers.ids()
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.checkUnlocked()
-                let wanted = collection.isEmpty ? nil : collection
                 let before = try await volumes(ids, cluster)
                 let hasJobs = try await cluster.catalogAccess() == .available
                 let earlier = hasJobs ? try await cluster.failedVacuums() : []
-                let watched = hasJobs ? before.map(\.id) : []
-                try await JobProgress.showing(
-                    "vacuum", of: watched, countsVolumes: false, cluster.client
-                ) {
-                    _ async throws(CommandFailure) in
-                    for id in ids.isEmpty ? [0] : ids {
-                        _ = try await cluster.ask(
-                            MasterPb_Seaweed.vacuumVolume,
-                            .with {
-                                $0.garbageThreshold = Float(garbage)
-                                $0.volumeID = id
-                                $0.collection = collection
-                            }, within: nil)
+                var after = try await vacuum(ids, of: before, hasJobs: hasJobs, cluster)
+                func failures() async throws(CommandFailure) -> [ListedJob] {
+                    let later = hasJobs ? try await cluster.failedVacuums() : []
+                    return later.filter { !earlier.contains(where: $0.isSame) }
+                }
+                var failed = try await failures()
+                // Clients may have deleted files after their volume's turn. Only garbage that was
+                // seen before a request shows that the request has failed.
+                let revisions = Dictionary(before.map { ($0.id, $0.info.compactRevision) }) {
+                    first, _ in first
+                }
+                let late = after.filter { volume in
+                    volume.info.garbageRatio > garbage && !volume.isTiered
+                        && !volume.replicas.isEmpty
+                        && volume.info.compactRevision == revisions[volume.id] ?? 0
+                        && !failed.contains { $0.volume == volume.id }
+                }
+                if !late.isEmpty {
+                    let again = Set(late.map(\.id))
+                    let latest = try await vacuum(
+                        again.sorted(), of: late, hasJobs: hasJobs, cluster)
+                    after = (after.filter { !again.contains($0.id) } + latest).sorted {
+                        $0.id < $1.id
                     }
+                    failed = try await failures()
                 }
-                var after = try await cluster.inventory(collection: wanted, ids).volumes
-                let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
-                while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
-                    try? await Task.sleep(for: .milliseconds(500))
-                    after = try await cluster.volumes(collection: wanted, ids)
-                }
-                let later = hasJobs ? try await cluster.failedVacuums() : []
-                let failed = later.filter { !earlier.contains(where: $0.isSame) }
                 Vacuum.report(before, after, failed, garbage, outcomes)
             }
             if outcomes.isEmpty, admin.format == .text {
                 Terminal.out("no volume has more than \(Int(garbage * 100)) % garbage")
             }
             try outcomes.finish()
+        }
+
+        /// Vacuums the volumes with these ids, or all if there is none, and lists them afterwards.
+        private func vacuum(
+            _ ids: [VolumeID], of volumes: [ListedVolume], hasJobs: Bool, _ cluster: AdminSession
+        ) async throws(CommandFailure) -> [ListedVolume] {
+            try await JobProgress.showing(
+                "vacuum", of: hasJobs ? volumes.map(\.id) : [], countsVolumes: false, cluster.client
+            ) { _ async throws(CommandFailure) in
+                for id in ids.isEmpty ? [0] : ids {
+                    _ = try await cluster.ask(
+                        MasterPb_Seaweed.vacuumVolume,
+                        .with {
+                            $0.garbageThreshold = Float(garbage)
+                            $0.volumeID = id
+                            $0.collection = collection
+                        }, within: nil)
+                }
+            }
+            let wanted = collection.isEmpty ? nil : collection
+            var after = try await cluster.inventory(collection: wanted, ids).volumes
+            let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
+            while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
+                try? await Task.sleep(for: .milliseconds(500))
+                after = try await cluster.volumes(collection: wanted, ids)
+            }
+            return after
         }
 
         private static func report(
@@ -147,9 +176,7 @@ extension VolumeAdmin {
                     $0.error ?? "the job was stopped"
                 }) {
                     outcomes.failed(volume.id, CommandFailure("garbage not reclaimed: \(error)"))
-                } else if let old = infos[volume.id],
-                    old.compactRevision < volume.info.compactRevision
-                {
+                } else if infos[volume.id]?.compactRevision ?? 0 < volume.info.compactRevision {
                     outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
                 } else if volume.isTiered, volume.files > 0, volume.info.garbageRatio > garbage {
                     outcomes.done(
