@@ -20,7 +20,12 @@ import Testing
             "volume replication 1 3",
             "\"1\" is not a replication setting: use three digits, such as 001"
         ),
-        ("volume replication 001", "specify either volumes or -collection"),
+        ("volume replication 001", "specify either volumes or -collection, or else -all"),
+        ("volume replication -all 001 3", "specify either volumes or -collection, or else -all"),
+        (
+            "volume replication -all -yes 001",
+            "name the volumes or their collection: -yes can lose data"
+        ),
         ("volume repair", "specify volumes or -all"),
         ("volume merge -all 3", "specify volumes or -all"),
         ("volume forget", "specify either volumes or -node"),

@@ -15,6 +15,7 @@ extension VolumeAdmin {
             details: """
                 weed volume replication 001 3 5-7
                 weed volume replication 010 -collection=pics
+                weed volume replication 001 -all
 
                 The three digits count additional replicas in other data centers, in other racks, \
                 and on other servers of the same rack. Surplus replicas are deleted. The command \
@@ -32,6 +33,7 @@ extension VolumeAdmin {
 
         let admin: AdminFlags
         let collection: String?
+        let isAll: Bool
         let isConfirmed: Bool
         let replication: String
         private(set) var numbers: VolumeArguments
@@ -40,6 +42,9 @@ extension VolumeAdmin {
             admin = AdminFlags(flags, isDestructive: true)
             collection = flags.optional(
                 "collection", VolumeArguments.collectionHelp)
+            isAll = flags.commandLineOnly {
+                $0.isOn("all", "All volumes that are not erasure-coded.")
+            }
             isConfirmed = flags.isOn(
                 "yes", "Proceed even if a replica is absent or files may be lost.")
             numbers = flags.commandLineOnly { VolumeArguments(flag: $0) }
@@ -55,8 +60,11 @@ extension VolumeAdmin {
                     "\"\(replication)\" is not a replication setting: use three digits, such as 001"
                 )
             }
-            guard try !numbers.ids().isEmpty || collection != nil else {
-                throw UsageError("specify either volumes or -collection")
+            guard try (numbers.ids().isEmpty && collection == nil) == isAll else {
+                throw UsageError("specify either volumes or -collection, or else -all")
+            }
+            guard !isAll || !isConfirmed else {
+                throw UsageError("name the volumes or their collection: -yes can lose data")
             }
         }
 
@@ -110,7 +118,8 @@ extension VolumeAdmin {
             Omissions.note(unconverted: inventory.unconverted)
             let volumes = inventory.all
             guard !volumes.isEmpty else {
-                throw CommandFailure("collection \(collection ?? "") has no volumes")
+                throw CommandFailure(
+                    "\(collection.map { "collection \($0)" } ?? "the cluster") has no volumes")
             }
             // The leader chose an encoded volume's setting to match its shards.
             func hasShards(_ volume: ListedVolume) -> Bool {

@@ -38,6 +38,10 @@ package enum Weed {
             "ls": "use `weed collection list`, `weed volume list` or `weed volume files`",
             "cp": "use `weed upload` and `weed download`",
             "sync": "use `weed upload -dir -list` and `weed download -dir -list`",
+            "fsck": "use `weed volume verify -all`",
+            "quota": "use `weed collection set -quota=<size>` and `weed collection rules`",
+            "sign": tokenAdvice,
+            "url": "`weed stat` names a file's servers; \(tokenAdvice)",
             "rm": "use `weed delete`",
             "shell":
                 "use `weed cluster`, `weed volume`, `weed collection` and `weed drain`; the "
@@ -45,6 +49,8 @@ package enum Weed {
         ]
     ).accepting(ClusterCommandSet.synonyms)
 
+    private static let tokenAdvice =
+        "the master signs tokens at /dir/assign and /dir/lookup, see \"Use TLS and tokens\" in docs/using.md"
     private static let filerAdvice = "SeaweedFS's own runs on weed, see docs/operations/filer.md"
 
     /// Runs the command line and exits.
