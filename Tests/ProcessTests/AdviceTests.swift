@@ -176,6 +176,26 @@ extension BlackBox {
             #expect(try cluster.succeed("volume verify \(id)").hasPrefix("2 files in 2 replicas"))
         }
 
+        @Test("the page advises a second copy only where it fits, and all volumes can get one")
+        func secondCopy() throws {
+            let cluster = try AdminCluster(servers: 1)
+            let (_, id) = try cluster.firstFile("000")
+            try cluster.succeed("volume grow -count=1 -collection=pics")
+            let page =
+                "http://\(cluster.address.prefix(upTo: try #require(cluster.address.lastIndex(of: "."))))/"
+            func waitForPage(_ text: String) throws {
+                try cluster.waitUntil(text, "cluster status") { _ in
+                    (try? Child.curl([page]))?.contains(text) == true
+                }
+            }
+            try waitForPage("add a volume server for a second copy")
+            try cluster.start()
+            try waitForPage("replication=001")
+            let raised = try cluster.succeed("volume replication 001 -all")
+            #expect(raised.matches(of: /replication 001, added on/).count == 2)
+            #expect(try cluster.succeed("volume verify \(id)").hasPrefix("2 files in 2 replicas"))
+        }
+
         @Test("damage is in the status of master and server, whose commands find it")
         func damage() throws {
             let cluster = try AdminCluster(servers: 1)

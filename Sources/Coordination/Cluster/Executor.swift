@@ -299,7 +299,9 @@ package struct Executor: Sendable {
             throw Obstacle(
                 .refused,
                 "\(url) may have shards that volume \(incomplete.listed(8)) needs: start it, or "
-                    + "rebuild them first (weed volume repair -all)")
+                    + "rebuild them first (weed volume repair "
+                    + "\(incomplete.prefix(Health.exampleLimit).map { "\($0)" }.joined(separator: " ")))"
+            )
         }
         return directories
     }

@@ -57,11 +57,13 @@ struct ToolPauses: Sendable {
             }
         }
         let lock = locks.status(ToolPauses.shellLock, now: now)
+        let purpose = lock.map { $0.message.isEmpty ? "" : " for \($0.message)" } ?? ""
         return [
             note(
                 "Repairs, moves and encoding are paused",
-                lock.map { Pause(client: $0.client, since: $0.since) }, "holds the admin lock",
-                "They resume at `unlock` in SeaweedFS's shell, or 10 s after that tool has ended."),
+                lock.map { Pause(client: $0.client, since: $0.since) },
+                "holds the admin lock\(purpose)",
+                "They resume when it is done or runs `unlock`, or 10 s after it was killed."),
             note(
                 "The automatic vacuum is off", byOperator, "ran volume.vacuum.disable",
                 "Run `volume.vacuum.enable` in SeaweedFS's shell. `weed volume vacuum` still works."

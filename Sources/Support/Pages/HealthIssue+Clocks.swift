@@ -18,8 +18,9 @@ extension HealthIssue {
         return HealthIssue(
             isSuspect ? .attention : .note, "A clock has jumped: expired files are kept for now",
             reasons: jumps.map { "\($0) jumped ahead by \(Quantity.time($1))" }.limited,
-            remedy: "If the time is wrong, correct it. If it is right, it is trusted within an "
-                + "hour. To delete at once all that has expired by it, including files uploaded "
-                + "while the clock was behind: `\(command)`")
+            remedy:
+                "Check the time there with `date -u`. If it is wrong, correct it. If it is right, "
+                + "it is trusted within an hour. To delete at once all that has expired by it, "
+                + "including files uploaded while the clock was behind: `\(command)`")
     }
 }

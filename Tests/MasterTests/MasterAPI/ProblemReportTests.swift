@@ -47,7 +47,8 @@ import WireMessages
         try await core.report(server.report, from: server)
         let issue = try #require(HealthIssues(core: core).all(ClusterView.of(core)).first)
         #expect(issue.effect == .unreadable && issue.reasons == ["volume 3: damaged on a:1"])
-        #expect(issue.remedy.hasPrefix("Restore the files from a backup: `weed restore"))
+        #expect(issue.remedy.hasPrefix("To list the files: `weed volume verify 3 "))
+        #expect(issue.remedy.contains("`weed restore -dir=<backup> -damaged 3 "))
     }
 
     @Test func otherReleasesAreUnderstood() {

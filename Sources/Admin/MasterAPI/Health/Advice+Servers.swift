@@ -133,8 +133,20 @@ extension Advice {
             .atRisk, "Some replicas are damaged", reasons: lines.limited,
             remedy:
                 "Files that are intact on another replica are read and repaired from there; others need "
-                + "a backup. The volume server's status page has the details. To check all volumes: "
-                + command("volume verify -all") + (unopenable ?? ""))
+                + "a backup. The volume server's status page has the details. " + verification
+                + (unopenable ?? ""))
+    }
+
+    private var verification: String {
+        let reported = view.topology.sortedServers.flatMap { server in
+            server.absences.filter { $0.value == .failed && (only == nil || only == $0.key) }.keys
+        }
+        let all = Set((examples(.damaged) + examples(.incomplete)).map(\.set.id) + reported)
+        guard !all.isEmpty else { return "To check all volumes: " + command("volume verify -all") }
+        let ids = NamedVolumes(
+            ids: Array(all.sorted().prefix(Health.exampleLimit)),
+            total: max(all.count, health.count(.damaged), health.count(.incomplete)))
+        return "To list the damage\(ids.remark): " + command("volume verify \(ids)")
     }
 
     /// The remedy for a replica that cannot be opened, and so cannot be repaired in place.
@@ -144,12 +156,13 @@ extension Advice {
                 continue
             }
             let removal = remedies.removal(ofUnopenable: id, on: server.key)
-            guard let text = RemedyText(advice: self, ids: [id]).text([removal]) else { continue }
+            let text = command(removal, for: NamedVolumes(ids: [id], total: 1))
             guard case .remove(_, .proof, _) = removal else {
-                return ". If a replica stays unavailable and its files are not needed: " + text
+                return ". If that replica of volume \(id) stays unavailable, and its files are not "
+                    + "needed, delete it with all of them: " + text
             }
-            return ". If a replica stays unavailable, delete it, so that it can be copied again: "
-                + text
+            return ". If that replica of volume \(id) stays unavailable, delete it once the others "
+                + "are verified, so that it can be copied again: " + text
         }
         return nil
     }
@@ -189,7 +202,10 @@ extension Advice {
                 ? "1 data directory needs attention"
                 : "\(lines.count) data directories need attention",
             reasons: lines.limited,
-            remedy: "Until this is fixed, new files go to other disks, if any.")
+            remedy: "Until this is fixed, new files go to other disks, if any."
+                + (view.topology.catalog.site.state.role == .standby
+                    ? " This site is a standby: if you delete files to make room, do so on the primary."
+                    : ""))
     }
 
     private var fullDisks: HealthIssue? {

@@ -66,53 +66,55 @@ extension Advice {
         let (lines, stopped) = absences(volumes)
         let first =
             stopped.isEmpty
-            ? "Bring back the disks or files of these volumes."
+            ? "Bring back the disks or files of these volumes. "
+                + inspection(of: named(volumes, .lost)) + "."
             : "Restart \(stopped.listed(5)) with the same directories: "
                 + command("volume -dir=<directory>") + "."
         // Forgetting a volume would abandon the files that its shards can still restore.
         let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] && !$0.set.isTiered }
-        let ids = hopeless.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
-        var options =
-            ids.isEmpty
-            ? []
-            : [
-                "If they are lost for good, restore them: "
-                    + command("restore -dir=<backup> -replaceLost \(ids)")
-                    + ". Without a backup, give them up: "
-                    + command("volume forget \(ids)")
-            ]
+        var options: [String] = []
+        if let forget = RemedyText(self, .lost, hopeless, [.forget]) {
+            options.append(
+                "If they are lost for good, " + restore(forget.named) + ". "
+                    + forget.sentence("Without a backup, give them up"))
+        }
         let incomplete = view.topology.sortedServers.filter {
             $0.problems.contains { $0.kind == .unusable }
         }
-        if !ids.isEmpty, !incomplete.isEmpty {
+        if !hopeless.isEmpty, !incomplete.isEmpty {
             options.append(
                 "Before you restore to \(incomplete.map(\.url).listed(5)), replace the missing disk "
                     + "or take it out of `-dir`, and restart the server")
         }
         if view.topology.catalog.site.state.role != .none {
-            let all = volumes.prefix(20).map { "\($0.set.id)" }.joined(separator: " ")
+            let all = named(volumes, .lost)
             options.insert(
                 "The other site has newer copies than any backup. To use those, if the disks are lost for "
                     + "good, run \(command("volume forget \(all)")), "
                     + "and follow \"A site has lost a disk\" in the manual", at: 0)
         }
-        if let tiered = volumes.first(where: \.set.isTiered) {
+        if case let tiered = volumes.filter(\.set.isTiered), let first = tiered.first {
             options.append(
-                "If the replicas of a tiered volume are lost for good, restore it: "
-                    + command("restore -dir=<backup> -replaceLost \(tiered.set.id)")
-                    + ". Without a backup, \(tiered.set.rescueFromObjects)"
-            )
+                "If the replicas of a tiered volume are lost for good, "
+                    + restore(named(tiered, .lost))
+                    + ". Without a backup, \(first.set.rescueFromObjects)")
         }
         if let encoded = volumes.first(where: { commands(.lost, of: $0) != [.forget] }),
             let decode = remedy(.lost, of: encoded)
         {
             options.append(
-                "If the replicas of an erasure-coded volume are lost for good, its shards restore it "
-                    + "as it was when encoded, which undoes later deletes and writes: " + decode)
+                decode.sentence(
+                    "If the replicas of an erasure-coded volume are lost for good, go back to the "
+                        + "state of its shards"))
         }
         return HealthIssue(
             .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
             reasons: lines.limited, remedy: "\(first) " + options.joined(separator: ". "))
+    }
+
+    private func restore(_ ids: NamedVolumes) -> String {
+        "go back to the last backup\(ids.remark), which undoes the later uploads, overwrites and "
+            + "deletes of \(ids.count): " + command("restore -dir=<backup> -replaceLost \(ids)")
     }
 
     private var onlyStale: HealthIssue? {
@@ -120,9 +122,7 @@ extension Advice {
         func urls(_ volume: VolumeHealth) -> [String] {
             volume.set.replicas.compactMap(\.observed?.server.url)
         }
-        guard let accept = volumes.first.flatMap({ sharedRemedy(.onlyStale, of: $0)?.text }) else {
-            return nil
-        }
+        guard let accept = firstRemedy(.onlyStale) else { return nil }
         let here = volumes.map {
             ($0.set.id, "only stale replicas are connected, on \(urls($0).listed(8))")
         }
@@ -130,9 +130,8 @@ extension Advice {
             .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
             seconds: seconds(.onlyStale),
             reasons: Advice.reasons(here) + absences(volumes).lines.limited,
-            remedy:
-                "Start the servers that have the current replicas. If none is left, go on with a "
-                + "stale one: " + accept)
+            remedy: "Start the servers that have the current replicas. "
+                + accept.offer("If no current replica is left, go on with a stale one"))
     }
 
     private var underReplicated: HealthIssue? {
@@ -166,9 +165,8 @@ extension Advice {
             remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
         }
         let blocked = volumes.first { commands(.underReplicated, of: $0) != [.repair] }
-        if volumes.contains(where: { commands(.underReplicated, of: $0) == [.repair] }) {
-            remedy +=
-                " To repair now: " + command("volume repair -all") + (blocked == nil ? "" : ".")
+        if let repair = repair(.underReplicated) {
+            remedy += " " + repair.offer("To repair now") + (blocked == nil ? "" : ".")
         }
         if let blocked { remedy += " " + unblocking(blocked) }
         return HealthIssue(
@@ -179,35 +177,34 @@ extension Advice {
 
     /// Returns the remedy for an under-replicated volume that a repair cannot complete.
     private func unblocking(_ volume: VolumeHealth) -> String {
-        let shared = sharedRemedy(.underReplicated, of: volume)
-        let (ids, setting) = (
-            (shared?.ids ?? [volume.set.id]).listed(8), volume.set.row.replication
-        )
+        let shared = remedy(.underReplicated, of: volume)
+        let ids = (shared?.named.ids ?? [volume.set.id]).listed(8)
+        let setting = volume.set.row.replication
         let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
-        guard let text = shared?.text else { return "\(lack) If none returns, add one." }
+        guard let shared else { return "\(lack) If none returns, add one." }
         if volume.mayBeStale {
             return
                 "These masters have not seen all replicas of volume \(ids), so the connected ones may "
-                + "be stale, and are not copied. If the others are lost, give up their changes: \(text)"
+                + "be stale, and are not copied. "
+                + shared.offer("If the others are lost, go on without them")
         }
-        guard case .setReplication = commands(.underReplicated, of: volume).last else {
+        guard case .setReplication = shared.commands.last else {
             return
                 "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
         }
-        return
-            "\(lack) Add one, or go on with the servers that are there, and set \(setting) again "
-            + "when you have more: \(text)"
+        return "\(lack) Add one if you can. "
+            + shared.offer("Otherwise go on with the servers that are there")
+            + ". Set \(setting) again when you have more."
     }
 
     private var diverged: HealthIssue? {
         let volumes = examples(.diverged)
-        guard let merge = volumes.first.flatMap({ remedy(.diverged, of: $0) }) else { return nil }
+        guard let merge = firstRemedy(.diverged) else { return nil }
         return HealthIssue(
             .atRisk, title(.diverged, "has", "have", "replicas that differ"),
             reasons: Advice.reasons(
                 volumes.map { ($0.set.id, "on " + $0.set.members.map(\.server.url).listed(8)) }),
-            remedy: "All replicas stay readable. To see the differences: "
-                + command("volume merge -all") + ". To merge them: " + merge)
+            remedy: "All replicas stay readable. " + merge.offer("To merge them"))
     }
 
     /// Reports member replicas that reject writes or may have missed some.
@@ -231,12 +228,10 @@ extension Advice {
             )
         }
         var remedy = "They are reconciled automatically when their servers are reachable."
-        if let accept = found.lazy.compactMap({ sharedRemedy(.inactive, of: $0.volume)?.text })
-            .first
-        {
+        if let accept = firstRemedy(.inactive) {
             remedy +=
                 " Replicas that have restarted wait for a missing one, which may have later changes. "
-                + "To go on without it: " + accept
+                + accept.offer("To go on without it")
         }
         let isAtRisk = found.contains { $0.issue.kind.severity == .atRisk }
         return HealthIssue(
@@ -261,18 +256,15 @@ extension Advice {
             reasons: Advice.reasons(reasons),
             remedy:
                 "They are moved automatically once a server in a wanted rack or data center has room."
-                + (examples(.misplaced).lazy.compactMap { sharedRemedy(.misplaced, of: $0) }.first
-                    .map {
-                        " To go on with the servers that are there: \($0.text)"
-                    } ?? "")
+                + (firstRemedy(.misplaced).map {
+                    " " + $0.offer("To go on with the servers that are there")
+                } ?? "")
         )
     }
 
     private var overReplicated: HealthIssue? {
         let volumes = examples(.overReplicated)
-        guard let commands = volumes.first.flatMap({ remedy(.overReplicated, of: $0) }) else {
-            return nil
-        }
+        guard let lowering = firstRemedy(.overReplicated) else { return nil }
         let reasons = volumes.map(\.set).map { set in
             (
                 set.id,
@@ -283,8 +275,7 @@ extension Advice {
         return HealthIssue(
             .attention, title(.overReplicated, "is", "are", "over-replicated"),
             reasons: Advice.reasons(reasons),
-            remedy: "New files go to other volumes. To verify the replicas and delete the surplus: "
-                + commands)
+            remedy: "New files go to other volumes. " + lowering.offer("To remove the surplus"))
     }
 
     private var unwritable: HealthIssue? {
@@ -324,22 +315,21 @@ extension Advice {
         )
     }
 
-    private func about(_ found: Found) -> String {
-        "-node=\(found.url.shellWord) \(found.volume.set.id)"
-    }
-
     private var uniqueFiles: HealthIssue? {
         let found = replicas(.uniqueFiles)
-        guard let first = found.first, let merge = remedy(.uniqueFiles, of: first.volume) else {
-            return nil
-        }
-        let canMerge = commands(.uniqueFiles, of: first.volume).contains {
-            if case .merge = $0 { true } else { false }
-        }
+        // Each replica needs a decision of its own, so the commands name one.
+        guard let first = found.first,
+            let server = first.issue.directory.flatMap(first.volume.set.replica(in:))?.server.key,
+            let merge = RemedyText(
+                self, .uniqueFiles, [first.volume], commands(.uniqueFiles, of: first.volume)),
+            let discard = RemedyText(
+                self, .uniqueFiles, [first.volume], [.remove(server, .force, isTool: false)])
+        else { return nil }
         let options =
-            canMerge
-            ? "To see them: " + command("volume merge \(about(first))") + ". To keep them: " + merge
-            : "They cannot be merged while the shards that hold them are missing"
+            merge.commands == discard.commands
+            ? "They cannot be merged while the shards that hold them are missing. "
+                + inspection(of: discard.named)
+            : merge.offer("To keep them")
         return HealthIssue(
             .attention,
             title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
@@ -349,7 +339,7 @@ extension Advice {
             remedy:
                 "Lookups leave it out. Its files may be lost writes or deletes, or may have been deleted "
                 + "or overwritten since. " + options
-                + ". To discard them: " + command("volume delete -yes \(about(first))"))
+                + ". " + discard.sentence("To discard them"))
     }
 
     private var uncompared: HealthIssue? {
@@ -366,13 +356,19 @@ extension Advice {
 
     private var orphans: HealthIssue? {
         let found = replicas(.orphan)
-        guard let first = found.first else { return nil }
+        guard let first = found.first,
+            let replica = first.issue.directory.flatMap(first.volume.set.replica(in:))
+        else { return nil }
+        let id = named([first.volume], .orphan)
+        let files = Quantity.count(Int(clamping: replica.info.files), "file")
         return HealthIssue(
             .attention, title(.orphan, "was", "were", "deleted, but a replica has appeared"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
-            remedy: "It is not served. To bring the volume back: "
-                + command("volume accept \(about(first))") + ". To delete the replica: "
-                + command("volume delete \(about(first))"))
+            remedy: "It is not served. " + inspection(of: id)
+                + ". To bring the volume back with \(files)\(id.remark): "
+                + command(.accept(replica.server.key), for: id)
+                + ". To delete the replica with \(files): "
+                + command(.remove(replica.server.key, .proof, isTool: false), for: id))
     }
 
     private var stale: HealthIssue? {
@@ -384,17 +380,21 @@ extension Advice {
         return HealthIssue(
             .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
-            remedy: "Lookups leave it out. To free its space: " + delete)
+            remedy: "Lookups leave it out. " + delete.offer("To free its space"))
     }
 
     private var marked: HealthIssue? {
         let found = replicas(.marked)
-        guard let first = found.first?.volume.set.id else { return nil }
+        guard !found.isEmpty else { return nil }
+        // The same command accepts the loss of a part of a volume, which its own issue explains.
+        let ids = named(examples(.marked).filter { !$0.has(.incomplete) }, .marked)
+        let clearing =
+            " To clear the mark\(ids.remark): " + command("volume mark -writable \(ids)")
         return HealthIssue(
             .note, title(.marked, "is", "are", "marked read-only"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "read-only on \($0.url)") }),
-            remedy: "Reads continue, and new files go to other volumes. To clear the mark: "
-                + command("volume mark -writable \(first)"))
+            remedy: "Reads continue, and new files go to other volumes."
+                + (ids.ids.isEmpty ? "" : clearing))
     }
 
     private var compatibility: HealthIssue? {

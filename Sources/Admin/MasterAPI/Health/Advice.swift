@@ -34,20 +34,33 @@ struct Advice {
         volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
     }
 
-    /// Returns ``commands(_:of:)`` as `weed` command lines, or `nil` if there are none.
-    func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> String? {
-        RemedyText(advice: self, ids: [volume.set.id]).text(commands(kind, of: volume))
+    /// Returns the remedy for a volume and all examples that have its setting and need the same.
+    func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> RemedyText? {
+        let wanted = commands(kind, of: volume)
+        let alike = examples(kind).filter {
+            $0.set.row.replication == volume.set.row.replication && commands(kind, of: $0) == wanted
+        }
+        return RemedyText(self, kind, alike, wanted)
     }
 
-    /// Returns the remedy for a volume and all examples that have its setting and need the same.
-    func sharedRemedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth)
-        -> (ids: [VolumeID], text: String)?
-    {
-        let wanted = commands(kind, of: volume)
-        let ids = examples(kind).filter {
-            $0.set.row.replication == volume.set.row.replication && commands(kind, of: $0) == wanted
-        }.map(\.set.id)
-        return RemedyText(advice: self, ids: ids).text(wanted).map { (ids, $0) }
+    /// Returns the remedy for the first example that has one.
+    func firstRemedy(_ kind: VolumeIssue.Kind) -> RemedyText? {
+        examples(kind).first { !commands(kind, of: $0).isEmpty }.flatMap { remedy(kind, of: $0) }
+    }
+
+    /// Returns the repair of the examples that need nothing else.
+    func repair(_ kind: VolumeIssue.Kind) -> RemedyText? {
+        RemedyText(
+            self, kind, examples(kind).filter { commands(kind, of: $0) == [.repair] }, [.repair])
+    }
+
+    func named(_ volumes: [VolumeHealth], _ kind: VolumeIssue.Kind) -> NamedVolumes {
+        NamedVolumes(ids: volumes.map(\.set.id), total: health.count(kind))
+    }
+
+    /// Returns a sentence, without its full stop, whose command changes nothing.
+    func inspection(of ids: NamedVolumes) -> String {
+        "To see what is left: " + command("volume list \(ids)")
     }
 
     /// Formats a count with its noun and verb, such as `1 volume is` or `2 volumes are`.

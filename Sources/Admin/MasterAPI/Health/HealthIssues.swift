@@ -50,7 +50,7 @@ struct HealthIssues {
             remedy:
                 "If the clusters are meant to be separate, take it out of `-peers`. Otherwise choose the "
                 + "cluster to keep, and copy the files out of the other one first: their volume ids "
-                + "overlap. Then stop each master of the other one, run "
+                + "overlap. Then stop each master of the other one, discard its state with "
                 + "`weed raft reset -mdir=<its directory>`, and start it with "
                 + "`-peers=<a master that is kept>`.")
         let unreachable = HealthIssue(

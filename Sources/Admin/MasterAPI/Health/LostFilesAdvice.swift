@@ -16,19 +16,16 @@ struct LostFilesAdvice {
             ($0.set.id, "damaged on " + $0.set.members.map(\.server.url).sorted().listed(8))
         }
         let away = Set(volumes.flatMap(\.set.awaited).map(advice.view.url)).sorted()
+        let all = advice.named(volumes, .filesLost)
         var steps: [String] = []
         if !away.isEmpty {
             steps.append("First bring back the replicas on \(away.listed(5)), which may be intact")
         }
-        if let id = volumes.first(where: { $0.has(.incomplete) })?.set.id {
-            steps.append(
-                "If no replica has the lost part of a data file, accept that deleted and old files "
-                    + "may return, so that the volume takes writes: "
-                    + advice.command("volume mark -writable \(id)"))
-        }
-        steps.append(
-            "Restore the files from a backup: "
-                + advice.command("restore -dir=<backup> -overwrite <file ids>"))
+        steps.append("To list the files\(all.remark): " + advice.command("volume verify \(all)"))
+        steps += [
+            restoreDamaged(volumes.filter { !$0.has(.incomplete) }),
+            restoreLostParts(volumes.filter { $0.has(.incomplete) }),
+        ].compactMap(\.self)
         steps.append(
             advice.view.topology.catalog.site.state.role == .primary
                 ? "A new backup of the standby may have them, unless you delete them here."
@@ -37,5 +34,30 @@ struct LostFilesAdvice {
             .unreadable,
             advice.title(.filesLost, "has", "have", "files that cannot be read from any replica"),
             reasons: Advice.reasons(reasons), remedy: steps.joined(separator: ". "))
+    }
+
+    private func restoreDamaged(_ volumes: [VolumeHealth]) -> String? {
+        guard !volumes.isEmpty else { return nil }
+        let ids = advice.named(volumes, .filesLost)
+        let count = volumes.reduce(0) { sum, volume in
+            sum
+                + Int(
+                    clamping: volume.issues.filter { $0.kind == .damaged }.map(\.count).min() ?? 0)
+        }
+        return "To replace up to \(Quantity.count(count, "damaged file")) with the backup's version"
+            + "\(ids.remark), which may be older: "
+            + advice.command("restore -dir=<backup> -damaged \(ids)")
+    }
+
+    /// Returns the steps for volumes that are read-only until their loss is accepted.
+    private func restoreLostParts(_ volumes: [VolumeHealth]) -> String? {
+        guard !volumes.isEmpty else { return nil }
+        let ids = advice.named(volumes, .filesLost)
+        return "If no replica has the lost part of a data file, accept that deleted and old files "
+            + "of \(ids.count) may return, so that writes go on\(ids.remark): "
+            + advice.command("volume mark -writable \(ids)")
+            + ". Then put back the damaged and missing files, which also brings back those that "
+            + "were deleted and vacuumed since the backup: "
+            + advice.command("restore -dir=<backup> -damaged -lost \(ids)")
     }
 }

@@ -12,7 +12,7 @@ struct ShardAdvice {
     var lost: HealthIssue? {
         issue(.shardsLost, "too few shards, so some files cannot be read", shortage) {
             restart + "Bring back the disks or files of the missing shards."
-                + option(.shardsLost, "If they are lost for good, give up the files that need them")
+                + option(.shardsLost, "If they are lost for good, go on without them")
         }
     }
 
@@ -27,14 +27,15 @@ struct ShardAdvice {
                 } else {
                     "Automatic repair is disabled (-repairAfterSeconds=0)."
                 }
+            let repair = advice.repair(.shardsMissing).map { " " + $0.offer("To rebuild now") }
             let lastResort = option(.shardsMissing, Self.beyondRepair)
-            return restart + timing + " To rebuild now: " + advice.command("volume repair -all")
-                + (lastResort.isEmpty ? "" : "." + lastResort)
+            return restart + timing + (repair ?? "")
+                + (repair == nil || lastResort.isEmpty ? "" : ".") + lastResort
         }
     }
 
     private static let beyondRepair =
-        "If the rebuild keeps failing, give up the files that are beyond repair"
+        "If the rebuild keeps failing, keep what can be read"
 
     var damaged: HealthIssue? {
         issue(.shardDamaged, "damaged shards") { set in
@@ -73,10 +74,9 @@ struct ShardAdvice {
                 + "Start any missing volume server first."
                 + option(.unlistedShards) { command in
                     switch command {
-                    case .discardShards: "To delete them"
+                    case .discardShards: "To free their space"
                     case .decode(force: false): "To finish their conversion"
-                    default:
-                        "To restore a volume from them, which can undo deletes and later writes"
+                    default: "To restore a volume from them"
                     }
                 }
         }
@@ -89,8 +89,8 @@ struct ShardAdvice {
             restart + "The conversion continues automatically while all shards are connected."
                 + option(.converting) {
                     $0 == .delete
-                        ? "If all shards are lost for good"
-                        : "To go on with what is left, which can lose files and bring back deleted ones"
+                        ? "If all shards are lost for good, give up"
+                        : "To go on with what is left"
                 }
         }
     }
@@ -116,7 +116,7 @@ struct ShardAdvice {
                 + " shards in SeaweedFS's format, but none is connected",
             reasons: Advice.reasons(reasons),
             remedy: "Bring back these servers or their disks. If the shards are lost for good or "
-                + "no longer needed, run this for each server: "
+                + "no longer needed, give up their files, which erases nothing. Run this for each server: "
                 + advice.command("cluster forget \(url.shellWord)"))
     }
 
@@ -128,20 +128,29 @@ struct ShardAdvice {
             let urls = volume.holders.map(\.server.url).listed(8)
             return (volume.id, "\(volume.present) of \(volume.total) shards, on \(urls)")
         }
-        let ids = volumes.prefix(20).map { "\($0.id)" }.joined(separator: " ")
+        let ids = NamedVolumes(
+            ids: volumes.prefix(Health.exampleLimit).map(\.id), total: volumes.count)
         let (state, remedy): (String, String) =
             switch kind {
-            case nil: ("shards", "To convert them: " + advice.command("volume encode \(ids)"))
+            case nil:
+                (
+                    "shards",
+                    "To convert them\(ids.remark): " + advice.command("volume encode \(ids)")
+                )
             case .shardsLost:
                 (
                     "too few shards",
-                    "If the others are lost for good, keep the files that can still be read: "
+                    advice.inspection(of: ids)
+                        + ". If the others are lost for good, keep what can be read\(ids.remark), which "
+                        + "gives up the other files of \(ids.count), and can bring back deleted ones: "
                         + advice.command("volume decode -force \(ids)")
                 )
             default:
                 (
                     "missing shards",
-                    "If they are lost for good, convert without them, which can bring back deleted files: "
+                    advice.inspection(of: ids)
+                        + ". If they are lost for good, convert without them\(ids.remark), which can "
+                        + "bring back deleted files of \(ids.count): "
                         + advice.command("volume encode -force \(ids)")
                 )
             }
@@ -192,9 +201,9 @@ struct ShardAdvice {
     private func option(_ kind: VolumeIssue.Kind, purpose: (JobRequest) -> String) -> String {
         for volume in advice.examples(kind) {
             guard let last = advice.commands(kind, of: volume).last, last != .repair,
-                let text = advice.remedy(kind, of: volume)
+                let remedy = advice.remedy(kind, of: volume)
             else { continue }
-            return " \(purpose(last)): \(text)"
+            return " " + remedy.offer(purpose(last))
         }
         return ""
     }

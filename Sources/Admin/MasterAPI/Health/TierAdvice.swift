@@ -17,30 +17,26 @@ struct TierAdvice {
     }
 
     var lost: HealthIssue? {
-        issue(.objectsLost, "missing or changed objects, so some files cannot be read") { first in
-            let lastResort = advice.examples(.objectsLost).lazy.compactMap {
-                advice.remedy(.objectsLost, of: $0)
-            }.first
+        issue(.objectsLost, "missing or changed objects, so some files cannot be read") { ids in
+            let lastResort = advice.firstRemedy(.objectsLost)?
+                .sentence(". If they are lost for good, go on without them")
             return
                 "Check that all servers use the right bucket, "
-                + "restore the objects from their earlier versions, and run: "
-                + advice.command("volume verify \(first)")
-                + (lastResort.map {
-                    ". If they are lost for good, give up the files that need them: \($0)"
-                } ?? "")
+                + "restore the objects from their earlier versions, and run\(ids.remark): "
+                + advice.command("volume verify \(ids)") + (lastResort ?? "")
         }
     }
 
-    private func issue(_ kind: VolumeIssue.Kind, _ title: String, remedy: (VolumeID) -> String)
+    private func issue(_ kind: VolumeIssue.Kind, _ title: String, remedy: (NamedVolumes) -> String)
         -> HealthIssue?
     {
         let reasons = advice.replicas(kind).map { volume, issue, url in
             let fault = issue.directory.flatMap(volume.set.replica(in:))?.status?.objectFault
             return (volume.set.id, "on \(url), \(fault?.description ?? "")")
         }
-        guard let first = reasons.first?.0 else { return nil }
+        guard !reasons.isEmpty else { return nil }
         return HealthIssue(
             .unreadable, advice.title(kind, "has", "have", title), reasons: Advice.reasons(reasons),
-            remedy: remedy(first))
+            remedy: remedy(advice.named(advice.examples(kind), kind)))
     }
 }

@@ -60,7 +60,7 @@ enum StatusPage {
             let volumes = VolumeTableRow.rows(topology)
             let summary = ClusterSummary(
                 leader, defaultReplication: core.configuration.defaultReplication)
-            describe(summary, volumes, on: &page)
+            describe(summary, volumes, topology, on: &page)
             for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
             page.summary += lookup(core)
             if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
@@ -89,7 +89,8 @@ enum StatusPage {
 
     /// Sets the page's headline and the cluster totals.
     private static func describe(
-        _ summary: ClusterSummary, _ volumes: [VolumeTableRow], on page: inout Page
+        _ summary: ClusterSummary, _ volumes: [VolumeTableRow], _ topology: Topology,
+        on page: inout Page
     ) {
         var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
         for volume in volumes {
@@ -125,8 +126,17 @@ enum StatusPage {
         guard single > 0 else { return }
         page.summary = """
             <p>A disk failure would lose files: \(Advice.count(single, "volume", "keeps", "keep")) \
-            them in one copy, as configured. Upload with <code>replication=001</code> for two copies.</p>
+            them in one copy, as configured. \(secondCopyAdvice(topology))</p>
             """
+    }
+
+    private static func secondCopyAdvice(_ topology: Topology) -> HTML {
+        let possible = ["001", "010", "100"].compactMap { try? ReplicaPlacement(parsing: $0) }
+            .first { topology.lackOfServers(for: $0, diskType: topology.usualDiskType) == nil }
+        guard let possible else {
+            return "Keep a backup, or add a volume server for a second copy."
+        }
+        return "Upload with <code>replication=\(possible.description)</code> for two copies."
     }
 
     private static func sections(

@@ -57,24 +57,35 @@ struct RuleSurvey {
         return all.isEmpty ? nil : all.joined(separator: "; ")
     }
 
-    /// Returns the settings of the unencoded volumes to which a rule applies.
-    private func plainLayouts(under rule: CollectionRule) -> [LayoutKey] {
+    /// Returns the layouts with unencoded volumes to which a rule applies.
+    private func plainLayouts(under rule: CollectionRule) -> [Layout] {
         let topology = view.topology
         return collections.filter { $0.state.rule?.name == rule.name }
             .flatMap { layouts[ExactName($0.name)] ?? [] }.map { topology.layouts[$0] }
-            .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }.map(\.key)
+            .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }
     }
 
     private func replicationWarning(_ rule: CollectionRule) -> String? {
         guard let wanted = rule.replication else { return nil }
+        let layouts = plainLayouts(under: rule)
         let names = Set(
-            plainLayouts(under: rule).filter { $0.replication.copies < wanted.copies }.map(
-                \.collection.shellWord)
-        ).sorted()
-        return names.first.map {
-            "existing volumes of \(names.listed(8)) keep fewer replicas; to change them: "
-                + "weed volume replication \(wanted) -collection=\($0)"
-        }
+            layouts.filter { $0.key.replication.copies < wanted.copies }.map(\.key.collection)
+        )
+        .sorted()
+        guard let first = names.first else { return nil }
+        let own = layouts.filter { $0.key.collection.isExactly(first) }
+        let start =
+            "existing volumes of \(names.map(\.shellWord).listed(8)) keep fewer replicas; to change them"
+        // For a whole collection, the command would also delete replicas of volumes that have more.
+        guard
+            own.contains(where: {
+                $0.key.replication.copies >= wanted.copies && $0.key.replication != wanted
+            })
+        else { return "\(start): weed volume replication \(wanted) -collection=\(first.shellWord)" }
+        let fewer = own.filter { $0.key.replication.copies < wanted.copies }.flatMap(\.volumes)
+            .filter { view.topology.encodedVolumes[$0] == nil }.sorted()
+        let ids = NamedVolumes(ids: Array(fewer.prefix(Health.exampleLimit)), total: fewer.count)
+        return "\(start)\(ids.remark): weed volume replication \(wanted) \(ids)"
     }
 
     /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
@@ -86,7 +97,7 @@ struct RuleSurvey {
         let future = LayoutKey(
             replication: rule.replication ?? defaultReplication, diskType: rule.diskType ?? "")
         let settings = Set(
-            (plainLayouts(under: rule) + [future]).map {
+            (plainLayouts(under: rule).map(\.key) + [future]).map {
                 LayoutKey(replication: $0.replication, diskType: rule.moveTo ?? $0.diskType)
             })
         let warnings = settings.compactMap { key in
@@ -110,13 +121,13 @@ struct RuleSurvey {
         let reasons = full.map { name, state, quota in
             "\(name.shellWord): \(Quantity.size(state.bytes)) of \(Quantity.size(quota))"
         }
-        let raise = "collection set -quota=<size> -master=\(advice.master.shellWord) "
+        let raise = "weed collection set -quota=<size> -master=\(advice.master.shellWord) "
         return [
             HealthIssue(
                 .note, "\(Advice.count(full.count, "collection", "has", "have")) reached the quota",
                 reasons: reasons.limited,
                 remedy: "New files are refused there. Delete files, or raise the quota: "
-                    + "`weed \(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`"
+                    + "`\(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`"
             ).prominent
         ]
     }

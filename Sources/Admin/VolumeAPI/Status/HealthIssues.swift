@@ -131,20 +131,21 @@ struct HealthIssues {
         }
         guard !damaged.isEmpty else { return nil }
         // Suggest deleting a replica only for replicated volumes.
-        let copied = Set(damaged.map(\.key.volume)).sorted()
-            .filter { service.store.volume($0)?.info.replication.copies ?? 1 > 1 }
-        let flags =
-            "-node=\(service.url.shellWord)" + masterFlag
+        let ids = Set(damaged.map(\.key.volume)).sorted()
+        let copied = ids.filter { service.store.volume($0)?.info.replication.copies ?? 1 > 1 }
+        let node = service.url.shellWord
         var remedy =
-            "Check the disk. To find other damaged files, run `weed volume verify -all \(flags)`. "
+            "Check the disk. To find other damaged files, run `weed volume verify -node=\(node)"
+            + "\(masterFlag) \(ids.map(String.init).joined(separator: " "))`. "
         if !copied.isEmpty, case .catalog = service.replicas.masters {
             remedy +=
                 "Files that are intact on another replica are repaired from it automatically. "
                 + "Restore the others from a backup, or upload them again."
         } else if let first = copied.first {
             remedy +=
-                "Clients read these files from other replicas. Delete the damaged replica; a weed "
-                + "master replaces it unless the upgrade is held: `weed volume delete \(flags) \(first)`"
+                "Clients read these files from other replicas. Delete a damaged replica once the others "
+                + "are found to have every file; a weed master replaces it unless the upgrade is held: "
+                + "`weed volume delete -node=\(node)\(masterFlag) \(first)`"
         } else {
             remedy += "These files have no other replica: upload them again, or restore a backup."
         }
@@ -157,13 +158,16 @@ struct HealthIssues {
 
     private var lostData: HealthIssue? {
         let gaps = service.knownDamage.gaps(in: service.store.volumes)
-        guard let first = gaps.first?.volume.id else { return nil }
+        guard !gaps.isEmpty else { return nil }
+        // Only the leader knows whether another replica has the lost parts, which would make it
+        // harmful to accept their loss.
         return HealthIssue(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
             reasons: gaps.map(\.text).limited,
             remedy: "After a power cut these may be writes that were never acknowledged; otherwise "
-                + "check the disk. Replace the volume from another replica or a backup, or accept "
-                + "the loss: `weed volume mark -writable\(masterFlag) \(first)`")
+                + "check the disk. Files may be missing or outdated. The masters say whether another "
+                + "replica has them, and what to do if none has: `weed cluster status\(masterFlag)`"
+        )
     }
 
     private var pendingHintsIssue: HealthIssue? {

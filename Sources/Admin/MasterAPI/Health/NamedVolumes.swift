@@ -1,0 +1,16 @@
+import Model
+
+/// The volumes that a printed command names.
+struct NamedVolumes: CustomStringConvertible {
+    let ids: [VolumeID]
+    /// The number of volumes that have the issue, of which a report keeps only a sample.
+    let total: Int
+
+    /// The command's arguments.
+    var description: String { ids.map(String.init).joined(separator: " ") }
+
+    var count: String { Quantity.count(ids.count, "volume") }
+
+    /// A parenthesis that says so if the command leaves volumes out, or else an empty string.
+    var remark: String { ids.count < total ? " (for \(ids.count) of the \(total) volumes)" : "" }
+}
