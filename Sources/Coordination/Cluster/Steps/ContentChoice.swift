@@ -45,7 +45,9 @@ struct ContentChoice {
     /// Returns how long the chosen content has certainly not been rolled back.
     func currentTime(of content: Content) -> Duration {
         // A replica that an operator has just accepted may not have heard that it was excluded.
-        let isContinued = set.row.mode == .epochs || set.members.allSatisfy(set.isActive)
+        // One that has moved to another directory is not active yet, but has never stopped serving.
+        let isContinued =
+            set.row.mode == .epochs || set.members.allSatisfy { $0.status?.phase == .single }
         return isContinued && !content.isMerged && content.source.replica.isWitness
             ? content.source.currentFor : .zero
     }
