@@ -5,8 +5,8 @@ internal import Model
 /// A note is stored like the drains, as the entry of a reserved volume id in ``LegacyMembership``.
 /// So writing one prevents no rollback. A forced recovery of the masters clears all notes.
 package enum MasterNote: UInt32, Sendable, CaseIterable {
-    /// The masters of the other site of a mirror.
-    case partner = 1
+    /// What is known of the other site of a mirror.
+    case site = 1
     /// The results of backups.
     case backups = 2
 

@@ -74,6 +74,9 @@ package struct MirrorProcess {
             return .zero
         }
         reports[1 - arbiter].pair = sites[0].state.pair
+        for index in [0, 1] where sites[index].needsProfile(of: sites[1 - index]) {
+            reports[index].partner = try await views[1 - index].site.describe().profile
+        }
         switch pairing {
         case .unrelated: break
         case .waiting(let reason):

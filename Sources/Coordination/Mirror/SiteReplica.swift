@@ -41,6 +41,8 @@ struct KeyStates: Sendable {
     private var receivedAt = Duration.zero
     /// The replica's content has not been rolled back since this time.
     private(set) var currentSince: Duration?
+    /// The replica has the tombstone of every delete since this time.
+    private(set) var tombstonesSince: Duration?
 
     /// Reads the states; a replica of `nil` has no files.
     init(_ keys: [NeedleKey], on replica: SiteReplica?, _ environment: any MirrorEnvironment)
@@ -51,6 +53,7 @@ struct KeyStates: Sendable {
         for state in reply.keys { states[state.key] = state }
         (clock, receivedAt) = (reply.clock, environment.now)
         currentSince = receivedAt - reply.currentFor
+        tombstonesSince = receivedAt - reply.keepsTombstonesFor
     }
 
     subscript(key: NeedleKey) -> PeerReadReply.Key? { states[key] }

@@ -18,6 +18,12 @@ struct TimedOverview: Sendable {
         LeaderTime(term: overview.now.term, time: overview.now.time - (receivedAt - time))
     }
 
+    /// Returns whether the site remembers an outdated profile; leaders of release 0.5 have none.
+    func needsProfile(of partner: TimedOverview) -> Bool {
+        overview.profileDigest != 0
+            && ![0, overview.partnerDigest].contains(partner.overview.profileDigest)
+    }
+
     /// Returns the time of the last sync that both leaders know of.
     func syncedAt(with partner: TimedOverview) -> Duration? {
         guard let own = time(ofAge: overview.status.lag),
@@ -99,7 +105,11 @@ final class SiteView: Sendable {
                 for row in page.entries { state.rows[row.volume] = row }
                 for id in page.removed { state.rows[id] = nil }
                 state.changed.formUnion(page.entries.map(\.volume) + page.removed)
-                (state.overview, state.cursor) = (overview, page.cursor)
+                state.changed.formUnion(
+                    Set(overview.unreadableVolumes).symmetricDifference(
+                        state.overview.unreadableVolumes))
+                state.overview = overview
+                state.cursor = page.cursor
             }
             if !page.hasMore {
                 return TimedOverview(overview: overview, askedAt: askedAt, receivedAt: receivedAt)
@@ -135,6 +145,13 @@ final class SiteView: Sendable {
             while hasMore {
                 askedAt = environment.now
                 let changes = try await site.listChanges(on: server.address, after: server.cursor)
+                guard !changes.site.isPartner(of: state.withLock { $0.overview.state }) else {
+                    throw StepError(
+                        .unreachable,
+                        "\(site.name) has a volume server at \(server.address), but the mirror process "
+                            + "finds one of the other site there: give the sites different addresses"
+                    )
+                }
                 let page = changes.replicas
                 state.withLock { [log = server.cursor.log] state in
                     if log != 0, log != page.cursor.log { state.forgetReplicas(on: number) }
@@ -162,6 +179,39 @@ final class SiteView: Sendable {
 
     /// Returns the volumes whose holdings may have changed since the last call.
     func takeChanged() -> Set<VolumeID> { state.withLock { exchange(&$0.changed, with: []) } }
+
+    /// Returns what the servers have last said of a volume's replicas, current or not.
+    func entries(of id: VolumeID) -> [ReplicaEntry] {
+        state.withLock { ($0.replicas[id] ?? []).map(\.entry) }
+    }
+
+    /// Returns about how many bytes a volume's files take.
+    func liveBytes(of id: VolumeID) -> UInt64 {
+        entries(of: id).map { $0.liveBytes > 0 ? $0.liveBytes : $0.end.offset }.max() ?? 0
+    }
+
+    /// Returns whether a volume has files in shards or objects that cannot be read.
+    func isUnreadable(_ id: VolumeID) -> Bool {
+        state.withLock { $0.overview.unreadableVolumes.contains(id) }
+    }
+
+    /// The largest key among the site's files, or `nil` unless every volume tells.
+    var largestKey: NeedleKey? {
+        guard gap == nil, state.withLock({ $0.overview.state.role != .none }) else { return nil }
+        var largest: NeedleKey = 0
+        for id in volumes {
+            switch holding(of: id, ignoringCopies: true) {
+            case .missing, .deleted: break
+            case .unavailable: return nil
+            case .open(_, let replicas):
+                for replica in replicas {
+                    guard let key = replica.entry.maxKey else { return nil }
+                    largest = max(largest, key)
+                }
+            }
+        }
+        return largest
+    }
 
     var serverFailures: [String] {
         state.withLock { $0.servers.values.compactMap(\.failure).sorted() }
@@ -213,8 +263,16 @@ final class SiteView: Sendable {
                 return SiteReplica(site: site, server: server.address, entry: entry)
             }
             guard !members.isEmpty else {
+                let doubtful = state.servers.values.filter {
+                    $0.failure == nil && $0.site.pair != state.overview.state.pair
+                }.map(\.address.http).min()
                 return .unavailable(
-                    row, reason: "has no current replica within reach: see the status of that site")
+                    row,
+                    reason: "has no current replica within reach: "
+                        + (doubtful.map {
+                            "check that the server at \($0) belongs to that site, and "
+                        }
+                            ?? "") + "see `weed status -master=\(site.name.shellWord)`")
             }
             guard ignoringCopies || !members.contains(where: \.entry.isBusy) else {
                 return .unavailable(row, reason: "is finishing a change")

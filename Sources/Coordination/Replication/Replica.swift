@@ -45,6 +45,8 @@ final class Replica: Sendable {
         ///
         /// A witness hands this on to the other members, so it survives moves and rolling restarts.
         var currentSince = Duration.zero
+        /// The revision of the data file as last seen, and since when it has been seen.
+        var revision: (number: UInt16, since: Duration)?
         var admitted = 0
         /// Whether changes have to wait, because a ``ReplicaMove`` is about to replace the volume.
         var isSwitching = false
@@ -83,6 +85,8 @@ final class Replica: Sendable {
         }
     }
 
+    private static let forever = Duration.seconds(Int32.max)
+
     let volume: Volume
     let openedAt: Duration
     let state: Mutex<State>
@@ -110,6 +114,20 @@ final class Replica: Sendable {
     func currentTime(at now: Duration) -> Duration {
         volume.isIncomplete
             ? .zero : state.withLock { $0.status.isCurrent ? now - $0.currentSince : .zero }
+    }
+
+    /// Returns how long the data file has certainly not been rewritten, which drops its tombstones.
+    ///
+    /// A rewrite counts from the first call after it, so status reports call this too.
+    @discardableResult
+    func timeWithoutRewrite(at now: Duration) -> Duration {
+        let number = volume.info.compactRevision
+        guard number > 0 else { return Replica.forever }
+        return state.withLock { state in
+            if let seen = state.revision, seen.number == number { return now - seen.since }
+            state.revision = (number, now)
+            return .zero
+        }
     }
 
     /// Updates the state and, unless `body` throws, wakes all waiters.

@@ -87,8 +87,9 @@ extension ReplicaHost {
         _ = try source()
         if case .states = read.query {
             reply.clock = environment.wallClock
-            reply.currentFor = try addressed(read.volume, read.openID).currentTime(
-                at: environment.now)
+            let replica = try addressed(read.volume, read.openID)
+            reply.currentFor = replica.currentTime(at: environment.now)
+            reply.keepsTombstonesFor = replica.timeWithoutRewrite(at: environment.now)
         }
         return reply
     }

@@ -450,6 +450,7 @@ package final class ReplicaHost: Sendable {
         status.isIncomplete = volume.isIncomplete
         // An operator who sees this may accept the loss, which then leaves no other trace.
         if status.isIncomplete { replica.state.withLock { $0.currentSince = environment.now } }
+        replica.timeWithoutRewrite(at: environment.now)
         status.damagedFiles = UInt32(clamping: volume.damagedFileCount)
         status.base = volume.base
         (status.history.firstWrite, status.history.formerSize) = volume.history

@@ -29,7 +29,7 @@ package struct LeaderView {
     package let mirror: MirrorStatus?
 
     /// Returns `nil` unless this master is the leader.
-    init?(_ shared: MasterShared, keyHashes: KeyHashes) {
+    init?(_ shared: MasterShared, keyHashes: KeyHashes, siteNote: SiteNote) {
         guard let leader = shared.leader else { return nil }
         self.keyHashes = keyHashes
         topology = shared.topology
@@ -38,7 +38,8 @@ package struct LeaderView {
         history = shared.history
         conditions = shared.conditions
         let site = leader.site.status(
-            topology.catalog.site, .init(conditions, wallNanoseconds: WallClock.nanoseconds))
+            topology.catalog.site, siteNote,
+            .init(conditions, wallNanoseconds: WallClock.nanoseconds))
         mirror = site.state.role == .none ? nil : site
         pauses = shared.toolPauses.issues(leader.adminLocks, now: AdminLocks.now)
         foreignClusterRefusal = shared.foreignClusterRefusal

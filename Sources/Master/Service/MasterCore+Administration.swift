@@ -31,7 +31,8 @@ extension MasterCore {
 
     package var leaderView: LeaderView? {
         let hashes = KeyHashes(write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
-        return shared.withLock { LeaderView($0, keyHashes: hashes) }
+        let siteNote = LeaderSite(core: self).note
+        return shared.withLock { LeaderView($0, keyHashes: hashes, siteNote: siteNote) }
     }
 
     package func requireLeader() throws(Refusal) -> LeaderView {

@@ -2,6 +2,7 @@ import Allocation
 import Cluster
 import Log
 import Model
+internal import PeerCalls
 import Platform
 import ReplicaControl
 import Synchronization
@@ -37,6 +38,20 @@ struct LeaderSite: SiteResources {
     var usedIDs: UsedIDs {
         let state = core.consensus.state
         return UsedIDs(volume: state.maxVolumeID, key: state.keyCeiling - 1)
+    }
+
+    var masters: [PeerAddress] { core.masters.masterAddresses(of: core.raftStatus) }
+
+    var defaultReplication: ReplicaPlacement { core.configuration.defaultReplication }
+
+    var note: SiteNote { SiteNote(stored: MasterNote.site.bytes(in: core.consensus.state)) }
+
+    func store(_ note: SiteNote) async throws(StepError) {
+        do {
+            _ = try await core.consensus.propose(MasterNote.site.command(writing: note.stored))
+        } catch {
+            throw StepError(.failed, "cannot store what is known of the other site: \(error)")
+        }
     }
 
     func raise(to ids: UsedIDs) async throws(StepError) {

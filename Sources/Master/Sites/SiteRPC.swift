@@ -45,7 +45,6 @@ struct SiteRPC {
         do throws(StepError) {
             var overview = try await keeper.describe(
                 after: request.hasCursor ? request.cursor.decoded : nil, taking: request.report)
-            overview.defaultReplication = core.configuration.defaultReplication
             overview.blocker = core.raftStatus.formatBlockers[.sites] ?? overview.blocker
             return .init(overview)
         } catch {

@@ -140,6 +140,7 @@ extension VolumeServerPb_ReadReplicaResponse {
         ranges = reply.ranges.map { .init($0.keys, $0.digest) }
         if let end = reply.end { (file, offset) = (end.file, end.offset) }
         (clock, currentMicros) = (reply.clock, reply.currentFor.micros)
+        tombstoneMicros = reply.keepsTombstonesFor.micros
     }
 
     /// Decodes the reply, or throws the error that the peer returned.
@@ -170,6 +171,7 @@ extension VolumeServerPb_ReadReplicaResponse {
         }
         if hasFile { reply.end = DataPosition(file: file, offset: offset) }
         (reply.clock, reply.currentFor) = (clock, .microseconds(currentMicros))
+        reply.keepsTombstonesFor = .microseconds(tombstoneMicros)
         return reply
     }
 }

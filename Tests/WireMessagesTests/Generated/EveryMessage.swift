@@ -72,6 +72,8 @@ let everyMessage: [String: any WireMessage.Type] = [
     "master_pb.ReplicaChangeResponse": MasterPb_ReplicaChangeResponse.self,
     "master_pb.ReplicationRequest": MasterPb_ReplicationRequest.self,
     "master_pb.ReplicationResponse": MasterPb_ReplicationResponse.self,
+    "master_pb.SiteNote": MasterPb_SiteNote.self,
+    "master_pb.SiteProfile": MasterPb_SiteProfile.self,
     "master_pb.StatisticsRequest": MasterPb_StatisticsRequest.self,
     "master_pb.StatisticsResponse": MasterPb_StatisticsResponse.self,
     "master_pb.StorageBackend": MasterPb_StorageBackend.self,

@@ -15,7 +15,7 @@ struct MirrorHealth {
     }
 
     func issues(master: String) -> [HealthIssue] {
-        status.concerns(master: master).map {
+        MirrorAdvice(status, master: master).concerns.map {
             HealthIssue(
                 $0.stopsUploads ? .unwritable : .attention, $0.title, reasons: $0.reasons,
                 remedy: $0.remedy)
@@ -41,6 +41,9 @@ struct MirrorHealth {
         }
         text.gauge("weed_mirror_behind", "1 if the lag is unknown or above -maxLag, otherwise 0.") {
             $0.add(status.isBehind ? 1 : 0)
+        }
+        text.gauge("weed_mirror_pending_bytes", "About how many bytes the standby lacks.") {
+            $0.add(status.findings.pendingBytes)
         }
         text.gauge(
             "weed_mirror_disputed_files",

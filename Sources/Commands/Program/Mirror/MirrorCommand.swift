@@ -10,9 +10,23 @@ internal import ReplicaControl
 enum MirrorCommand {
     static let command = Command(
         "mirror", "Keep a standby cluster at a second site, and switch to it.",
+        details: """
+            If the primary a1 is gone, see what its standby b1 lacks, take over, and point your clients to b1:
+
+            weed mirror promote -master=b1:9333 -force -dryRun
+            weed mirror promote -master=b1:9333 -force
+
+            When a1 returns, bring its last uploads to b1, and make it the standby:
+
+            weed mirror resolve -master=a1:9333 -keepUploads -dir=resolved
+
+            If it never returns, end the mirror:
+
+            weed mirror detach -master=b1:9333
+            """,
         commands: [
             FollowCommand.command, Run.command, Status.command, PromoteCommand.command,
-            ResolveCommand.command, DetachCommand.command,
+            ResolveCommand.command, RefillCommand.command, DetachCommand.command,
         ])
 
     /// `weed mirror run`.
@@ -20,7 +34,7 @@ enum MirrorCommand {
         static let command = Command(
             "run", "Copy the primary's changes to the standby, until stopped.",
             details: """
-                weed mirror run -master=b1:9333 -peer=a1:9333
+                weed mirror run -master=b1:9333
 
                 The process stores nothing, and copies in whichever direction the roles require. It must \
                 reach the gRPC ports of all masters and volume servers of both sites. A second process \
@@ -44,7 +58,6 @@ enum MirrorCommand {
         }
 
         func check() throws {
-            _ = try peer.site()
             guard (0...1_000_000).contains(megabytesPerSecond) else {
                 throw UsageError("-limitMBps must be between 0 and 1000000")
             }
@@ -55,9 +68,10 @@ enum MirrorCommand {
             ProcessSetup.prepareServer()
             InterruptCleanup.install()
             try TLSSetup.watchCommand()
+            let other = try peer.site(of: masters)
             try LiveMirror(logger: Logger(label: "mirror", isJSON: isLogJSON)).run { environment in
                 var process = MirrorProcess(
-                    RemoteSite(masters), try peer.site(),
+                    RemoteSite(masters), other,
                     bytesPerSecond: Double(megabytesPerSecond << 20),
                     keepDeleted: .seconds(keepDeleted.seconds), environment)
                 await process.run()
@@ -83,12 +97,13 @@ enum MirrorCommand {
         func run() throws {
             let site = RemoteSite(admin.masters)
             let status = try site.status()
-            let (findings, concerns) = (status.findings, status.concerns(master: site.name))
-            var lines = [
-                "role: \(status.state.role), in generation \(status.state.generation)",
-                "lag: \(status.lagText)",
-            ]
-            if status.state.role == .none { lines = ["role: none"] }
+            let findings = status.findings
+            let concerns = MirrorAdvice(status, master: site.name).concerns
+            var lines = ["role: \(status.state.role)"]
+            if status.state.role != .none {
+                if let partner = status.partner { lines.append("peer: \(partner.masterList)") }
+                lines.append("lag: \(status.lagText)")
+            }
             if !findings.deletedVolumes.isEmpty {
                 lines.append(
                     "deleted on the primary, and kept for -keepDeleted: volume \(findings.deletedVolumes.listed(20))"
@@ -129,12 +144,19 @@ struct PeerFlag: Sendable {
 
     init(_ flags: FlagReader) {
         flags.advise(on: "peer", "Write each master with its port, such as 127.0.0.1:9333.")
-        masters = flags.optional("peer", "Comma-separated host:port of the other site's masters.")
+        masters = flags.optional(
+            "peer",
+            "Comma-separated host:port of the other site's masters; a site remembers them after `follow`."
+        )
     }
 
-    func site() throws(UsageError) -> RemoteSite {
-        guard let masters else { throw UsageError("name the other site's masters with -peer") }
-        return RemoteSite(masters)
+    /// Returns the site that the flag names, or else the one that the site of `own` remembers.
+    func site(of own: MasterList) throws -> RemoteSite {
+        if let masters { return RemoteSite(masters) }
+        guard let partner = try RemoteSite(own).status().partner else {
+            throw UsageError("name the other site's masters with -peer")
+        }
+        return RemoteSite(MasterList(masters: partner.masters))
     }
 }
 

@@ -17,7 +17,8 @@ final class RemoteSite: SiteAccess {
     private static let changeTimeout = Duration.seconds(30), copyTimeout = Duration.seconds(300)
 
     let name: String
-    private let masters: [PeerAddress]
+    let masterList: MasterList
+    private var masters: [PeerAddress] { masterList.masters }
     /// The index of the master to ask first.
     private let preferred = Atomic(0)
     /// Files travel on connections of their own, so that they do not delay the rounds.
@@ -26,7 +27,8 @@ final class RemoteSite: SiteAccess {
     private let slow = Mutex<[PeerAddress: Duration]>([:])
 
     init(_ list: MasterList) {
-        (name, masters) = (list.masters.map(\.description).joined(separator: ","), list.masters)
+        name = list.masters.map(\.description).joined(separator: ",")
+        masterList = list
     }
 
     private func call<Request, Response>(

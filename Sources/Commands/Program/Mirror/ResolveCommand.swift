@@ -1,4 +1,3 @@
-internal import Backup
 internal import ClusterClient
 internal import CommandSupport
 internal import Flags
@@ -6,62 +5,82 @@ internal import Log
 internal import Mirror
 internal import Model
 internal import ReplicaControl
-internal import Synchronization
 
 /// `weed mirror resolve`.
 struct ResolveCommand: Previewable {
     static let command = Command(
         "resolve", "Keep or discard what only this standby or old primary has.",
         details: """
-            weed mirror resolve -master=a1:9333 -peer=b1:9333 -keep -dir=/srv/resolved
-            weed mirror resolve -master=a1:9333 -peer=b1:9333 -discard -dryRun
+            weed mirror resolve -master=a1:9333 -keepUploads -dir=/srv/resolved
+            weed mirror resolve -master=a1:9333 -discard -dryRun
 
-            -peer is the current primary. After a forced promotion, -keep applies the old primary's unshipped \
-            changes there, unless the file has changed there too; the old primary then becomes the standby. On a \
-            standby, it gives back disputed files and deleted volumes. Each version that loses is first saved: \
-            this site's in conflicts/ and the primary's in replaced/. -dryRun lists every file.
+            After a forced promotion, -keepUploads brings the old primary's unshipped uploads to the new one, \
+            unless the file has changed there too, and only lists its deletes. The old primary then becomes the \
+            standby. On a standby, it gives back disputed files. -keep also applies the deletes, and on a standby \
+            it brings back deleted volumes. Each version that loses is first saved: this site's in conflicts/ \
+            and the primary's in replaced/. -dryRun lists every file.
             """, DryRun.option(ResolveCommand.init))
 
     private let admin: AdminFlags
     private let peer: PeerFlag
-    private let keeps: Bool, discards: Bool, isConfirmed: Bool
+    private let choices: [Resolver.Choice]
+    private let isConfirmed: Bool
     private let directory: String?
     private let volumes: VolumeArguments
 
     init(_ flags: FlagReader) {
-        (admin, peer) = (AdminFlags(flags, isDestructive: true), PeerFlag(flags))
-        keeps = flags.commandLineOnly {
-            $0.isOn("keep", "Bring this site's own files to the primary.")
+        admin = AdminFlags(flags, isDestructive: true)
+        peer = PeerFlag(flags)
+        func choice(_ choice: Resolver.Choice, _ name: String, _ help: String) -> [Resolver.Choice]
+        {
+            flags.commandLineOnly { $0.isOn(name, help) } ? [choice] : []
         }
+        choices =
+            choice(
+                .keepUploads, "keepUploads",
+                "Bring this site's own files to the primary, and delete nothing there.")
+            + choice(
+                .keep, "keep",
+                "Like -keepUploads, but also apply this site's deletes, or bring back deleted volumes."
+            )
+            + choice(.discard, "discard", "Give up this site's own files.")
         directory = flags.commandLineOnly {
-            $0.path("dir", "With -keep, the directory for versions that lose.")
+            $0.path("dir", "With -keepUploads or -keep, the directory for versions that lose.")
         }
-        discards = flags.commandLineOnly { $0.isOn("discard", "Give up this site's own files.") }
         isConfirmed = Confirmation.isGiven(flags)
         volumes = VolumeArguments(flags, isRequired: false)
     }
 
     func check() throws {
-        _ = (try peer.site(), try volumes.ids())
-        guard keeps != discards, keeps == (directory != nil) else {
-            throw UsageError("pass either -keep with -dir, or -discard")
+        _ = try volumes.ids()
+        guard choices.count == 1, (choices == [.discard]) == (directory == nil) else {
+            throw UsageError("pass either -keepUploads or -keep with -dir, or -discard")
         }
     }
 
-    private func resolve(_ account: ResolutionAccount, isDryRun: Bool) throws -> Resolver.Summary {
+    private func resolve(_ primary: RemoteSite, _ account: ResolutionAccount, isDryRun: Bool) throws
+        -> Resolver.Summary
+    {
         try LiveMirror().run { environment in
-            var options = Resolver.Options(keeps: keeps)
-            (options.volumes, options.isDryRun) = (try volumes.ids(), isDryRun)
+            var options = Resolver.Options(choices[0])
+            options.volumes = try volumes.ids()
+            options.isDryRun = isDryRun
             var resolver = Resolver(
-                RemoteSite(admin.masters), primary: try peer.site(), options, output: account,
-                environment)
+                RemoteSite(admin.masters), primary: primary, options, output: account, environment)
             return try await resolver.run()
         }
     }
 
     func preview(_ preview: Preview) throws {
-        let summary = try resolve(ResolutionAccount(preview: preview), isDryRun: true)
+        let summary = try resolve(
+            peer.site(of: admin.masters), ResolutionAccount(preview: preview), isDryRun: true)
         for id in summary.dropped { preview.add(volume: id) { "would be deleted on this site" } }
+        for id in summary.undeleted {
+            preview.add(volume: id) { "would come back on the primary, which has deleted it" }
+        }
+        for id in summary.returning {
+            preview.add(volume: id) { "would come back on this site, because the primary has it" }
+        }
         for (id, reason) in summary.failures {
             preview.add(volume: id) { throw CommandFailure(reason) }
         }
@@ -70,111 +89,81 @@ struct ResolveCommand: Previewable {
         }
     }
 
+    private func confirmDiscard(_ primary: RemoteSite) throws {
+        let account = try ResolutionAccount()
+        let unknown = try resolve(primary, account, isDryRun: true).failures.count
+        try Confirmation.ask(
+            "only \(admin.masters.argument) has \(Quantity.count(account[.discarded], "file")) "
+                + "and \(Quantity.count(account[.revived], "delete"))"
+                + (unknown > 0
+                    ? ", and maybe more in \(Quantity.count(unknown, "unavailable volume"))" : ""),
+            to: "discard them permanently", otherwise: "nothing was changed", isGiven: false)
+    }
+
+    /// Returns the lines about whole volumes, and about what the operator has yet to decide.
+    private func remarks(
+        _ summary: Resolver.Summary, _ account: ResolutionAccount, _ primary: RemoteSite
+    ) -> [String] {
+        let flag = "-master=\(primary.name.shellWord)"
+        var lines: [String] = []
+        if !summary.absent.isEmpty {
+            lines.append("volume \(summary.absent.ranges): this site has none of its files")
+        }
+        if !summary.undeleted.isEmpty {
+            lines.append(
+                "volume \(summary.undeleted.ranges): back on the primary, which had deleted it")
+        }
+        if !summary.returning.isEmpty {
+            lines.append(
+                "The primary still has \(Quantity.count(summary.returning.count, "volume")) that this site "
+                    + "had deleted. To delete that on both: `weed volume delete \(flag) "
+                    + "\(summary.returning.ranges.filter { $0 != "," })`")
+        }
+        if account[.unapplied] > 0 {
+            lines.append(
+                "Once your application no longer uses them, delete "
+                    + "\(Quantity.count(account[.unapplied], "listed file")): "
+                    + "`weed delete \(flag) - < \(account.listPath.shellWord)`")
+        }
+        if account[.uncertain] > 0 {
+            lines.append(
+                "If your application misses a file from conflicts/, upload it to its id on the primary."
+            )
+        }
+        return lines
+    }
+
     func run() throws {
-        if discards, !isConfirmed {
-            let account = try ResolutionAccount()
-            let unknown = try resolve(account, isDryRun: true).failures.count
-            try Confirmation.ask(
-                "only \(admin.masters.argument) has \(Quantity.count(account[.discarded], "file")) "
-                    + "and \(Quantity.count(account[.revived], "delete"))"
-                    + (unknown > 0
-                        ? ", and maybe more in \(Quantity.count(unknown, "unavailable volume"))"
-                        : ""),
-                to: "discard them permanently", otherwise: "nothing was changed", isGiven: false)
-        }
+        let primary = try peer.site(of: admin.masters)
+        if choices == [.discard], !isConfirmed { try confirmDiscard(primary) }
         let account = try ResolutionAccount(directory: directory)
-        let summary = try resolve(account, isDryRun: false)
+        let summary = try resolve(primary, account, isDryRun: false)
         let role = summary.staysFenced ? SiteState.Role.fenced : .standby
-        let lines = Resolution.allCases.filter { account[$0] > 0 }.map {
-            "\(Quantity.count(account[$0], "file")) \($0.text)"
-        }
         let last =
             summary.staysFenced
             ? "stays fenced until all its volumes are resolved at once" : "is the standby"
-        admin.format.print((lines + ["\(admin.masters.argument) \(last)"]).joined(separator: "\n"))
-        { json in
+        let lines =
+            account.lines + ["\(admin.masters.argument) \(last)"]
+            + remarks(summary, account, primary)
+        admin.format.print(lines.map(Terminal.line).joined(separator: "\n")) { json in
             json.field("role", role.rawValue)
-            for resolution in Resolution.allCases {
-                json.field(resolution.field, account[resolution])
-            }
+            account.write(to: &json)
+            if account[.unapplied] > 0 { json.field("deleteList", account.listPath) }
         }
-        for (id, reason) in summary.failures {
+        try ResolveCommand.finish(summary.failures, "resolved", next: "run the command again")
+    }
+
+    /// Prints the volumes that have failed, and throws if there are any.
+    static func finish(
+        _ failures: [(volume: VolumeID, reason: String)], _ verb: String, next: String
+    ) throws(CommandFailure) {
+        for (id, reason) in failures {
             Terminal.error(Terminal.line("weed: volume \(id): \(reason)"), .error)
         }
-        guard summary.failures.isEmpty else {
+        guard failures.isEmpty else {
             throw CommandFailure(
-                "\(Quantity.count(summary.failures.count, "volume")) not resolved: "
-                    + "fix the cause, and run the command again"
+                "\(Quantity.count(failures.count, "volume")) not \(verb): fix the cause, and \(next)"
             )
-        }
-    }
-}
-
-/// Counts or lists what a resolution does, and saves the files that lose.
-private final class ResolutionAccount: ResolutionOutput {
-    private let saver: Mutex<RecordSaver?>
-    private let preview: Preview?
-    private let counts = Mutex<[Resolution: Int]>([:])
-
-    init(directory: String? = nil, preview: Preview? = nil) throws {
-        self.preview = preview
-        if let directory {
-            saver = Mutex(try RecordSaver(directory: directory))
-        } else {
-            saver = Mutex(nil)
-        }
-    }
-
-    subscript(resolution: Resolution) -> Int { counts.withLock { $0[resolution] ?? 0 } }
-
-    private func withSaver(_ body: @Sendable (RecordSaver) throws -> Void) throws(StepError) {
-        do {
-            try saver.withLock { saver in
-                guard let saver else {
-                    preconditionFailure("only -keep saves files, and it requires -dir")
-                }
-                try body(saver)
-            }
-        } catch {
-            throw StepError(.refused, "cannot save a file: \(error)")
-        }
-    }
-
-    func save(
-        _ piece: PeerReadReply.Piece, at offset: UInt64, of volume: VolumeID, isFromPrimary: Bool
-    ) throws(StepError) {
-        try withSaver {
-            try $0.take(
-                piece, at: offset, of: volume, into: isFromPrimary ? "replaced" : "conflicts")
-        }
-    }
-
-    func sync() throws(StepError) { try withSaver { try $0.sync() } }
-
-    func note(_ resolution: Resolution, of file: FileID) {
-        counts.withLock { $0[resolution, default: 0] += 1 }
-        preview?.add(file.description, volume: file.volume) { "would be \(resolution.text)" }
-    }
-}
-
-extension Resolution {
-    fileprivate var text: String {
-        switch self {
-        case .copied: "copied to the primary"
-        case .deleted: "deleted on the primary, and saved in replaced/"
-        case .saved: "saved in conflicts/, because the primary's state wins"
-        case .discarded: "discarded"
-        case .revived: "left on the primary, although deleted on this site"
-        }
-    }
-
-    fileprivate var field: String {
-        switch self {
-        case .copied: "copiedFiles"
-        case .deleted: "deletedFiles"
-        case .saved: "savedFiles"
-        case .discarded: "discardedFiles"
-        case .revived: "discardedDeletes"
         }
     }
 }

@@ -23,6 +23,12 @@ struct Checker<Map: ClusterMap> {
     var running: Job? { planner.scheduler.running[set.id] }
     /// Whether the volume's shards await a repair; it is valid after ``nextJob()``.
     var awaitsShardRepair: Bool { !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note) }
+    /// Whether no member can read the files that are in shards or objects.
+    var hasUnreadableBase: Bool {
+        guard set.isLive, !set.row.encodings.isEmpty, !set.members.isEmpty else { return false }
+        return set.shardSets.contains { !$0.isReadable }
+            || set.members.allSatisfy { ($0.status?.objectFault ?? .unchecked) != .unchecked }
+    }
     private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
     mutating func nextJob() -> Job? {

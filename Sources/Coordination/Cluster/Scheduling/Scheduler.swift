@@ -71,6 +71,8 @@ package struct Scheduler: Sendable {
     /// Encodes by age and balancing wait for them, or they would fill a replaced disk that is the only
     /// right place for those shards.
     private(set) var shardRepairs: Set<VolumeID> = []
+    /// The volumes whose members cannot read their shards or objects, although their digests count those files.
+    private(set) var unreadableBases: Set<VolumeID> = []
     /// The content with which volumes went on when a member was given up without proof.
     var resumptions = VolumeTable<Resumption>()
     private(set) var controlling: [VolumeID: Job] = [:]
@@ -359,6 +361,7 @@ package struct Scheduler: Sendable {
         // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         shardRepairs.remove(id)
+        unreadableBases.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
             resumptions[id] = nil
             if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
@@ -371,9 +374,11 @@ package struct Scheduler: Sendable {
         let job = checker.nextJob()
         var note = checker.note
         let (interruptsJob, awaitsShardRepair) = (checker.interruptsJob, checker.awaitsShardRepair)
+        let hasUnreadableBase = checker.hasUnreadableBase
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
         if awaitsShardRepair { shardRepairs.insert(id) }
+        if hasUnreadableBase { unreadableBases.insert(id) }
         if resumptions[id]?.isObsolete(in: set) == true { resumptions[id] = nil }
         var started: [Job] = []
         if let job {

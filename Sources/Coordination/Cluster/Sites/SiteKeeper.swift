@@ -1,5 +1,5 @@
 internal import Allocation
-internal import Model
+package import Model
 package import ReplicaControl
 
 /// What a ``SiteKeeper`` needs from its master beyond the catalog.
@@ -7,6 +7,12 @@ package protocol SiteResources: Sendable {
     /// Unix nanoseconds.
     var wallClock: UInt64 { get }
     var usedIDs: UsedIDs { get }
+    /// The addresses that the masters advertise.
+    var masters: [PeerAddress] { get }
+    var defaultReplication: ReplicaPlacement { get }
+    /// The committed note.
+    var note: SiteNote { get }
+    func store(_ note: SiteNote) async throws(StepError)
     /// Ensures that no master gives out these ids, or smaller ones, from now on.
     func raise(to ids: UsedIDs) async throws(StepError)
     /// Skips the volume ids that a site out of reach may have given out.
@@ -48,8 +54,25 @@ package struct SiteKeeper: Sendable {
         let (record, latest) = (catalog.site, memory.currentReport(catalog.site, now))
         var overview = SiteOverview()
         overview.unixSeconds = now.wallMicros / 1_000_000
-        (overview.status, overview.isPlanned) = (memory.status(record, now), record.isPlanned)
-        if report != nil { overview.status.findings = MirrorFindings() }
+        let note = resources.note.valid(in: record.state)
+        let profile = SiteProfile(
+            masters: resources.masters,
+            rules: ["-defaultReplication=\(resources.defaultReplication)"]
+                + memory.lines(of: catalog.rules))
+        overview.status = memory.status(record, note, now)
+        overview.defaultReplication = resources.defaultReplication
+        overview.profileDigest = profile.digest
+        overview.partnerDigest = note.partner?.digest ?? 0
+        overview.keyAtPromotion = note.largestKey
+        if report == nil {
+            overview.profile = profile
+        } else {
+            overview.status.findings = MirrorFindings()
+            overview.status.partner = nil
+        }
+        overview.unreadableVolumes = Array(
+            try environment.withState { scheduler, _, _ in scheduler.unreadableBases }.sorted()
+                .prefix(MirrorFindings.volumeLimit))
         (overview.baselineAge, overview.promotionAge) = (
             now.age(of: record.baselineAt), now.age(of: record.promotedAt)
         )
@@ -80,10 +103,24 @@ package struct SiteKeeper: Sendable {
         let old = catalog.site
         guard old.state.role != .none, memory.take(report, old, now) else { return }
         try await resources.raise(to: report.partnerIDs)
+        // The note comes first, because the stored lag says nothing of its findings.
+        try await updateNote(in: old.state) { note in
+            note.partner = report.partner ?? note.partner
+            if report.syncedAt != nil { note.findings = report.findings.beyondLag }
+        }
         let new = memory.updating(old, now)
         guard max(new.syncedAt, old.syncedAt) - min(new.syncedAt, old.syncedAt) >= Self.commitMicros
         else { return }
         _ = try await commit(new, replacing: old)
+    }
+
+    private func updateNote(in state: SiteState, _ update: (inout SiteNote) -> Void)
+        async throws(StepError)
+    {
+        let old = resources.note.valid(in: state)
+        var new = old
+        update(&new)
+        if new != old { try await resources.store(new) }
     }
 
     /// Makes a standby's lag unknown before it gives up a volume, because no process may be there to notice.
@@ -105,7 +142,13 @@ package struct SiteKeeper: Sendable {
             let (catalog, now) = try current()
             guard catalog.site.state == request.expected else { break }
             guard let new = try await prepare(request, catalog, now) else { return }
-            if try await commit(new, replacing: catalog.site) { return }
+            guard try await commit(new, replacing: catalog.site) else { continue }
+            // The change has taken effect, so a note that cannot be stored must not fail it.
+            try? await updateNote(in: new.state) { note in
+                note.partner = request.partner ?? note.partner
+                note.largestKey = request.largestKey ?? note.largestKey
+            }
+            return
         }
         throw StepError(.stale, "its role has changed meanwhile: try again")
     }
@@ -154,7 +197,10 @@ package struct SiteKeeper: Sendable {
             try await resources.createVolume(entry)
             return nil
         case (.deleteVolume(let id), .standby):
-            try await delete(id)
+            try await run(.delete, for: id)
+            return nil
+        case (.forgetVolume(let id), _):
+            try await run(.forget, for: id)
             return nil
         default:
             throw StepError(
@@ -195,11 +241,11 @@ package struct SiteKeeper: Sendable {
             .refused, "it has \(Quantity.count(count, "volume")), and a new standby must have none")
     }
 
-    private func delete(_ id: VolumeID) async throws(StepError) {
+    private func run(_ request: JobRequest, for id: VolumeID) async throws(StepError) {
         let job: Job
         do {
             job = try await Executor(environment).perform(
-                .delete, for: id, queueTimeout: .seconds(5))
+                request, for: id, queueTimeout: .seconds(5))
         } catch {
             throw StepError(.failed, error.description)
         }

@@ -40,6 +40,7 @@ package final class SiteMemory: Sendable {
 
     let term: UInt64
     private let heard = Mutex(Heard())
+    private let ruleLines = Mutex((rules: RuleTable(), lines: [String]()))
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
     /// Creates the memory of a term with a random id.
@@ -108,7 +109,7 @@ package final class SiteMemory: Sendable {
         return record
     }
 
-    package func status(_ record: SiteRecord, _ now: Now) -> MirrorStatus {
+    package func status(_ record: SiteRecord, _ note: SiteNote, _ now: Now) -> MirrorStatus {
         var status = MirrorStatus()
         status.state = record.state
         guard record.state.role != .none else { return status }
@@ -117,6 +118,13 @@ package final class SiteMemory: Sendable {
         (status.maxLagSeconds, status.findings) = (
             record.maxLagSeconds, heard.report?.findings ?? .init()
         )
+        let note = note.valid(in: record.state)
+        status.isPlanned = record.isPlanned
+        status.partner = note.partner
+        // A new leader or process cannot ask a primary that is gone, but a takeover has to name these.
+        if heard.report?.syncedAt == nil, status.findings.beyondLag == MirrorFindings() {
+            status.findings.beyondLag = note.findings
+        }
         if now.monotonic - heard.reportedAt > SiteMemory.silence {
             status.findings.problems = [
                 .init(
@@ -125,6 +133,17 @@ package final class SiteMemory: Sendable {
             ]
         }
         return status
+    }
+
+    /// Returns a line for each rule, which is written again only after a change.
+    func lines(of rules: RuleTable) -> [String] {
+        ruleLines.withLock { known in
+            if known.rules != rules {
+                known.rules = rules
+                known.lines = rules.all.map { "\($0.name.text.shellWord) \($0.flags)" }
+            }
+            return known.lines
+        }
     }
 
     /// Returns the changed rows; `current` is read under the lock, so that rows never go back.

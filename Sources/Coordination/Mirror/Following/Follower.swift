@@ -18,10 +18,6 @@ struct Follower {
     /// The longest pause between two comparisons of a volume with disputed or damaged files.
     private static let longestRecheck = Duration.seconds(3600)
 
-    private static let roomRemedy =
-        "; there, add servers, move volumes off full disks (`weed volume move`), "
-        + "or choose the disk type and replication (`weed collection set`)"
-
     /// A volume that is not settled.
     private struct Watch {
         /// The standby has the volume's changes from before this time.
@@ -40,6 +36,7 @@ struct Follower {
         var comparedAt: Duration?
         var recheck = Follower.patience
         var deletedAt: Duration?
+        var collection = ""
         /// The number of files in a volume that only the standby has.
         var orphans: UInt64 = 0
 
@@ -58,6 +55,7 @@ struct Follower {
     private let keepDeleted: Duration
     private let tasks: VolumeTasks
     private let lease = Lease()
+    private var meter = RateMeter()
     private var progress: [VolumeID: VolumeProgress] = [:]
     private var watched: [VolumeID: Watch] = [:]
     /// The start of the last round that saw the whole source, which holds for unwatched volumes.
@@ -88,6 +86,8 @@ struct Follower {
     }
 
     var lacksOldFiles: Bool { watched.values.contains(where: \.lacksOldFiles) }
+
+    private var standbyStatus: String { "see `weed status -master=\(standby.site.name.shellWord)`" }
 
     func stop() { tasks.cancelAll() }
 
@@ -145,11 +145,15 @@ struct Follower {
             let isFull = error.kind == .refused
             let text =
                 "volume \(id) is not copied to \(standby.site.name): \(error)"
-                + (isFull ? Self.roomRemedy : "")
+                + (isFull
+                    ? "; add disks or servers there, or change its rules: \(standbyStatus)" : "")
             watch.note(
                 isFull ? .noRoom : error.kind == .unreachable ? .unreachable : .unavailable, text,
                 at: now)
-            watch.retryAt = now + min(Self.patience, (now - (watch.problem?.since ?? now)) / 2)
+            let pause = min(Self.patience, (now - (watch.problem?.since ?? now)) / 2)
+            // Each attempt looks for deletes in the whole backlog, which must not occupy the link.
+            let share = isFull ? min(Self.patience * 12, now - watch.startedAt) : .zero
+            watch.retryAt = now + max(pause, share)
         }
         return true
     }
@@ -166,6 +170,7 @@ struct Follower {
             (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
             (progress[id], watch.deletedAt, watch.syncedAt) = (nil, deletedAt ?? now, now)
             watch.lacksOldFiles = false
+            watch.collection = row.collection
             if round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted {
                 request(.deleteVolume(id), id, &watch, round)
             }
@@ -182,9 +187,10 @@ struct Follower {
             {
                 dropIfEmpty(targets[0], &watch, round)
             }
-        case (.open(let row, let sources), _) where sources[0].digest.files > 0:
+        case (.open(let row, let sources), let own) where sources[0].digest.files > 0:
             // A volume with a TTL may just have expired there first; its comparison will tell.
             if progress[id] != nil, row.ttl.isNone { watch.lacksOldFiles = true }
+            if case .deleted = own { watch.lacksOldFiles = true }
             (progress[id], watch.trustedAt) = (nil, now)
             request(.createVolume(row), id, &watch, round)
         default:
@@ -203,7 +209,15 @@ struct Follower {
         guard targets.allSatisfy({ $0.entry.phase == .active || $0.entry.phase == .single }) else {
             watch.note(
                 .unavailable,
-                "volume \(id) on \(standby.site.name) takes no changes: see `weed status`", at: now)
+                "volume \(id) on \(standby.site.name) takes no changes: \(standbyStatus)", at: now)
+            return false
+        }
+        // The digests count files whose shards or objects are gone.
+        guard !standby.isUnreadable(id) else {
+            watch.note(
+                .unavailable,
+                "volume \(id) on \(standby.site.name) cannot read its shards or objects: \(standbyStatus)",
+                at: now)
             return false
         }
         var known = progress[id] ?? VolumeProgress()
@@ -293,6 +307,7 @@ struct Follower {
 
     private mutating func summarize(_ round: Round, gap: String?) {
         var (found, synced) = (MirrorFindings(), lastRound)
+        found.bytesPerSecond = meter.rate(with: throttle.transferred, at: round.startedAt)
         if let gap { found.problems.append(.init(.unavailable, "\(source.site.name): \(gap)")) }
         found.problems += (source.serverFailures + standby.serverFailures).prefix(
             MirrorFindings.problemLimit / 2
@@ -308,7 +323,19 @@ struct Follower {
             }
             synced = synced.flatMap { all in watch.syncedAt.map { min(all, $0) } }
             let remainder = progress[id]?.remainder ?? Remainder()
-            if watch.syncedAt != round.startedAt { found.pendingCount += 1 }
+            if watch.syncedAt != round.startedAt {
+                let total = source.liveBytes(of: id)
+                found.pendingCount += 1
+                found.pendingBytes += total - min(total, standby.liveBytes(of: id))
+            }
+            if watch.deletedAt != nil {
+                found.deletedCount += 1
+                if !found.deletedCollections.contains(watch.collection),
+                    found.deletedCollections.count < MirrorFindings.problemLimit
+                {
+                    found.deletedCollections.append(watch.collection)
+                }
+            }
             found.disputedFiles += remainder.disputed + watch.orphans
             found.damagedFiles += remainder.damaged
             list(in: &found.pendingVolumes, if: watch.syncedAt != round.startedAt)

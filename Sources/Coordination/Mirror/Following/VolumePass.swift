@@ -44,6 +44,8 @@ struct VolumePass: Sendable {
     private(set) var remainder: Remainder
     private(set) var delta = ReplicaDigest()
     private var missed = 0
+    /// Why the standby has not taken a file; the rest of the pass then brings only deletes.
+    private var refusal: StepError?
 
     init(
         _ copier: FileCopier, from cursor: SourceCursor?, remainder: Remainder,
@@ -78,6 +80,7 @@ struct VolumePass: Sendable {
                 try await follow(rows.map { ($0.key, $0.own?.content) })
             }
         }
+        if let refusal { throw refusal }
         guard missed == 0 else {
             throw StepError(.stale, "\(Quantity.count(missed, "file")) changed during the copy")
         }
@@ -109,7 +112,14 @@ struct VolumePass: Sendable {
                 if primary[key]?.content == nil { deleted.append(key) } else { wanted.append(key) }
             }
         }
-        let outcome = try await copier.copy(wanted, deleting: deleted, over: standby)
+        var outcome = try await copier.copy([], deleting: deleted, over: standby)
+        do {
+            if refusal == nil { outcome.add(try await copier.copy(wanted, over: standby)) }
+        } catch {
+            // A full disk takes deletes, and needs them to get room again.
+            guard error.kind == .refused || error.kind == .failed else { throw error }
+            refusal = error
+        }
         remainder.note(disputed, as: \.disputed)
         remainder.note(outcome.damaged, as: \.damaged)
         if outcome.hasAbsent { remainder.hasExpired = true }

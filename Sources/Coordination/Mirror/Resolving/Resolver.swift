@@ -3,14 +3,25 @@ package import ReplicaControl
 
 /// Settles what only a standby or an old primary has, so that it can follow the primary again.
 package struct Resolver {
+    /// What becomes of the changes that only the site has.
+    package enum Choice: Sendable {
+        /// Its uploads go to the primary, where nothing is deleted and no deleted volume returns.
+        case keepUploads
+        /// Its deletes go to the primary too, as do a standby's copies of deleted volumes.
+        case keep
+        case discard
+    }
+
     package struct Options: Sendable {
-        /// Whether the site's own files go to the primary or are saved, instead of being discarded.
-        package var keeps: Bool
+        package var choice: Choice
         /// The volumes to resolve; all, if there are none.
         package var volumes: [VolumeID] = []
         package var isDryRun = false
 
-        package init(keeps: Bool) { self.keeps = keeps }
+        package init(_ choice: Choice) { self.choice = choice }
+
+        /// Whether the site's own files go to the primary or are saved, instead of being discarded.
+        var keeps: Bool { choice != .discard }
     }
 
     package struct Summary: Sendable {
@@ -18,6 +29,12 @@ package struct Resolver {
         package var failures: [(volume: VolumeID, reason: String)] = []
         /// The volumes that the site gives up, because the primary does not have them.
         package var dropped: [VolumeID] = []
+        /// The named volumes that the site does not have, such as empty ones, which are never copied.
+        package var absent: [VolumeID] = []
+        /// The volumes that the primary has deleted, and is given again.
+        package var undeleted: [VolumeID] = []
+        /// The volumes that the site has deleted, and will be given again by the primary.
+        package var returning: [VolumeID] = []
         package var wasFenced = false
         package var staysFenced = false
     }
@@ -29,6 +46,7 @@ package struct Resolver {
     private let throttle: Throttle
     private var sites: [TimedOverview] = []
     private var created: Set<VolumeID> = []
+    private var summary = Summary()
 
     package init(
         _ site: any SiteAccess, primary: any SiteAccess, _ options: Options,
@@ -47,8 +65,10 @@ package struct Resolver {
             try await refresh()
         }
         let known = views[0].volumes
-        if let unknown = options.volumes.first(where: { !known.contains($0) }) {
-            throw StepError(.refused, "\(views[0].site.name) has no volume \(unknown)")
+        summary.absent = options.volumes.filter { !known.contains($0) }
+        let largest = max(sites[0].overview.ids.volume, sites[1].overview.ids.volume)
+        if case let unknown = summary.absent.filter({ $0 > largest }), !unknown.isEmpty {
+            throw StepError(.refused, "\(views[0].site.name) has no volume \(unknown.listed(20))")
         }
         guard !isFenced || options.keeps || options.volumes.isEmpty else {
             throw StepError(
@@ -56,7 +76,7 @@ package struct Resolver {
                 "a fenced site discards all or nothing: keep the volumes that you want first, and then name none"
             )
         }
-        var summary = Summary(wasFenced: isFenced)
+        summary.wasFenced = isFenced
         for id in options.volumes.isEmpty ? known.sorted() : options.volumes {
             var isStale = environment.now - sites[0].askedAt > .seconds(2)
             do {
@@ -95,7 +115,8 @@ package struct Resolver {
                 .refused,
                 "\(names[1]) is not the current primary: "
                     + (new[0].state.role == .primary
-                        ? "swap -master and -peer" : "run `weed mirror promote` first"))
+                        ? "swap -master and -peer"
+                        : "see `weed mirror status -master=\(names[1].shellWord)`"))
         }
         if case .step(0, let change) = pairing, !options.isDryRun {
             try await views[0].site.change(SiteRequest(change, expecting: new[0].state))
@@ -115,7 +136,9 @@ package struct Resolver {
             trustedAt: own.trustedAt(with: primary),
             ownSince: later(
                 synced.map { $0 - Verdict.tolerance }, own.time(ofAge: own.overview.promotionAge)),
-            primarySince: later(synced, primary.time(ofAge: primary.overview.promotionAge)))
+            primarySince: later(synced, primary.time(ofAge: primary.overview.promotionAge)),
+            copiedUpTo: primary.time(ofAge: primary.overview.status.lag),
+            keyAtPromotion: primary.overview.keyAtPromotion)
     }
 
     /// Resolves a volume, and returns whether the site has to drop it.
@@ -124,9 +147,15 @@ package struct Resolver {
         if case .unavailable(_, let reason) = mine {
             throw StepError(.failed, "on \(views[0].site.name), it \(reason)")
         }
+        let theirs = views[1].holding(of: id, ignoringCopies: true)
+        if isFenced, case .deleted(let row) = mine, case .open(let other, let all) = theirs,
+            other.matches(row), all[0].digest.files > 0
+        {
+            summary.returning.append(id)
+        }
         guard case .open(let row, let replicas) = mine else { return false }
         var (primary, canCopy, isWhole) = (SiteReplica?.none, true, true)
-        switch views[1].holding(of: id, ignoringCopies: true) {
+        switch theirs {
         case .unavailable(_, let reason):
             throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
         case .open(let other, let all) where other.matches(row):
@@ -135,8 +164,13 @@ package struct Resolver {
         case .open: canCopy = false
         case .deleted(let other) where isFenced && other.matches(row):
             (canCopy, isWhole) = (false, false)
+        case .deleted(let other) where options.choice == .keepUploads && other.matches(row):
+            return false
         case .missing, .deleted:
             guard replicas[0].digest.files > 0 else { return false }
+            if case .deleted = theirs, options.keeps, summary.undeleted.last != id {
+                summary.undeleted.append(id)
+            }
             guard options.keeps, !options.isDryRun else { break }
             created.insert(id)
             try await views[1].site.change(

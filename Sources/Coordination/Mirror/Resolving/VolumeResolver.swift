@@ -14,6 +14,10 @@ package enum Resolution: Sendable, CaseIterable {
     case discarded
     /// The site's delete is given up.
     case revived
+    /// The site's delete would win, but is only listed.
+    case unapplied
+    /// The site's file is saved, because the primary may have had it, and deleted it.
+    case uncertain
 }
 
 /// Receives the files that lose in a resolution, and an account of it; calls do not overlap.
@@ -22,7 +26,7 @@ package protocol ResolutionOutput: Sendable {
     func save(
         _ piece: PeerReadReply.Piece, at offset: UInt64, of volume: VolumeID, isFromPrimary: Bool)
         throws(StepError)
-    /// Makes the saved files durable.
+    /// Makes the saved files and the notes durable.
     func sync() throws(StepError)
     func note(_ resolution: Resolution, of file: FileID)
 }
@@ -36,6 +40,10 @@ struct VolumeResolver {
         var ownSince: Duration?
         /// Later records on the primary come from its own clients.
         var primarySince: Duration?
+        /// The primary knows that it once had the changes from before this time.
+        var copiedUpTo: Duration?
+        /// The primary had no file with a larger key when it was promoted.
+        var keyAtPromotion: NeedleKey?
     }
 
     let own: SiteReplica
@@ -82,6 +90,10 @@ struct VolumeResolver {
             guard isDisputed else { return nil }
             wins = other == nil || other?.cookie == state.cookie
         } else if isWhole || isAfter(mine.time(of: state), history.ownSince) {
+            if file != nil, options.keeps, mayBeDeleted(state, mine, theirs) {
+                if !isAfter(mine.time(of: state), history.copiedUpTo) { return .saved }
+                if options.choice == .keepUploads { return .uncertain }
+            }
             wins =
                 !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
         } else {
@@ -93,8 +105,24 @@ struct VolumeResolver {
             guard isDisputed || isRolledBack, primary != nil else { return nil }
             wins = false
         }
-        if options.keeps, wins, canCopy { return file == nil ? .deleted : .copied }
-        return file == nil ? .revived : options.keeps ? .saved : .discarded
+        guard options.keeps else { return file == nil ? .revived : .discarded }
+        guard wins, canCopy else { return file == nil ? .revived : .saved }
+        guard file == nil else { return .copied }
+        return options.choice == .keep ? .deleted : .unapplied
+    }
+
+    /// Returns whether a file may have reached the primary, whose delete of it has left no tombstone.
+    private func mayBeDeleted(_ file: PeerReadReply.Key, _ mine: KeyStates, _ theirs: KeyStates)
+        -> Bool
+    {
+        guard !isWhole, theirs[file.key] == nil, let rewrittenAt = theirs.tombstonesSince
+        else { return false }
+        if let promotedAt = history.primarySince, rewrittenAt < promotedAt { return false }
+        if let largest = history.keyAtPromotion { return file.key <= largest }
+        guard let time = mine.time(of: file), let promotedAt = history.primarySince else {
+            return true
+        }
+        return time < promotedAt + Verdict.tolerance
     }
 
     private func resolve(_ keys: [NeedleKey]) async throws(StepError) -> FileCopier.Outcome {
@@ -109,7 +137,8 @@ struct VolumeResolver {
         }
         var (outcome, undone) = (FileCopier.Outcome(), Set<NeedleKey>())
         if !options.isDryRun {
-            let unreadable = try await save(chosen(.saved), from: own, isPrimary: false)
+            let unreadable = try await save(
+                chosen(.saved, .uncertain), from: own, isPrimary: false)
             (outcome.damaged, undone) = (unreadable, Set(unreadable))
             if let primary {
                 let given = chosen(.copied, .deleted)
@@ -134,6 +163,8 @@ struct VolumeResolver {
                     volume: own.entry.volume, key: key,
                     cookie: (mine.file(key) ?? theirs[key])?.cookie ?? 0))
         }
+        // The site forgets its deletes when it becomes the standby.
+        if !options.isDryRun, !chosen(.unapplied).isEmpty { try output.sync() }
         return outcome
     }
 

@@ -34,7 +34,12 @@ enum Pairing {
             }
             self =
                 fenced.map(Pairing.copying)
-                ?? .waiting("neither site is the primary: run `weed mirror promote` on one")
+                ?? .waiting(
+                    "neither site is the primary: see what each would lack with "
+                        + names.map {
+                            "`weed mirror promote -master=\($0.shellWord) -force -dryRun`"
+                        }
+                        .joined(separator: " and "))
             return
         }
         let other = 1 - primary
@@ -43,15 +48,17 @@ enum Pairing {
         } else if states[other].generation > states[primary].generation {
             self = .unrelated(
                 "\(names[primary]) has gone back to a time before the last promotion: "
-                    + "run `weed mirror promote -master=\(names[other].shellWord) -force`")
+                    + "see what a takeover would lack with "
+                    + "`weed mirror promote -master=\(names[other].shellWord) -force -dryRun`")
         } else if states[other].role == .standby {
             self = .copying(from: primary)
-        } else if sites.allSatisfy(\.isPlanned) {
+        } else if sites.allSatisfy(\.status.isPlanned) {
             self = .step(other, .follow(isResolved: false))
         } else {
             self = .waiting(
-                "\(names[other]) may have changes that were never copied: run `weed mirror resolve "
-                    + "-master=\(names[other].shellWord) -peer=\(names[primary].shellWord) -keep -dir=<directory>`"
+                "\(names[other]) may have changes that were never copied: "
+                    + MirrorAdvice.wayBack(
+                        "-master=\(names[other].shellWord) -peer=\(names[primary].shellWord)")
             )
         }
     }

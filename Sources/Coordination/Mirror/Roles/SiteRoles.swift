@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 package import ReplicaControl
 
 /// The changes of role that an operator makes on one site.
@@ -38,10 +38,8 @@ package struct SiteRoles: Sendable {
                 : try joins(own, other, peer, maxLag: maxLag, isSeeded: isSeeded)
             if isDryRun { return (own, maxLag) }
             // The standby goes first, so that its refusal leaves the primary as it was.
-            try await site.change(
-                SiteRequest(changes[0], expecting: own.state, partnerIDs: other.ids))
-            try await peer.change(
-                SiteRequest(changes[1], expecting: other.state, partnerIDs: own.ids))
+            try await site.change(SiteRequest(changes[0], of: own, partner: other))
+            try await peer.change(SiteRequest(changes[1], of: other, partner: own))
             await awaitServers()
             return (own, maxLag)
         }
@@ -86,20 +84,37 @@ package struct SiteRoles: Sendable {
 
     /// Makes the site the primary without asking its partner.
     package func force() async throws(StepError) {
-        try await reach(.primary) { .promote($0.nextGeneration(), isPlanned: false) }
+        let view = SiteView(site, environment)
+        _ = try? await view.describe()
+        await view.pollServers()
+        try await reach(.primary) { state in
+            var request = SiteRequest(
+                .promote(state.nextGeneration(), isPlanned: false), expecting: state)
+            request.largestKey = view.largestKey
+            return request
+        }
     }
 
     /// Makes the site an independent cluster.
-    package func detach() async throws(StepError) { try await reach(.none) { _ in .detach } }
+    package func detach() async throws(StepError) {
+        try await reach(.none) { SiteRequest(.detach, expecting: $0) }
+    }
 
-    private func reach(_ role: SiteState.Role, by change: (SiteState) -> SiteRequest.Change)
+    /// Returns the volumes that an operator has marked read-only, which take no copies.
+    package func markedVolumes() async throws(StepError) -> [VolumeID] {
+        let view = SiteView(site, environment)
+        _ = try await view.describe()
+        await view.pollServers()
+        return view.volumes.filter { view.entries(of: $0).contains(where: \.isMarkedReadOnly) }
+            .sorted()
+    }
+
+    private func reach(_ role: SiteState.Role, by request: (SiteState) -> SiteRequest)
         async throws(StepError)
     {
         try await environment.retrying(for: Self.patience) { () throws(StepError) in
             let state = try await site.describe().state
-            if state.role != role {
-                try await site.change(SiteRequest(change(state), expecting: state))
-            }
+            if state.role != role { try await site.change(request(state)) }
         }
         await awaitServers()
     }
@@ -119,5 +134,13 @@ package struct SiteRoles: Sendable {
                 try await environment.sleep(for: .milliseconds(50))
             }
         }
+    }
+}
+
+extension SiteRequest {
+    /// Creates a request to the site of `own`, which also tells it the latest about its partner.
+    init(_ change: Change, of own: SiteOverview, partner other: SiteOverview) {
+        self.init(change, expecting: own.state, partnerIDs: other.ids)
+        partner = other.profile
     }
 }

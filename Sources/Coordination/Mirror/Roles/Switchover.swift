@@ -83,9 +83,7 @@ package struct Switchover: Sendable {
         let all = [try results[0].get(), try results[1].get()]
         let (own, other) = (all[target], all[1 - target])
         func request(_ index: Int, _ change: SiteRequest.Change) -> Step {
-            .request(
-                index,
-                SiteRequest(change, expecting: all[index].state, partnerIDs: all[1 - index].ids))
+            .request(index, SiteRequest(change, of: all[index], partner: all[1 - index]))
         }
         switch Pairing(all, names: sites.map(\.name)) {
         case .unrelated(let reason): throw StepError(.refused, reason)

@@ -70,7 +70,16 @@ struct FileCopier: Sendable {
             volume: target.entry.volume, openID: target.entry.openID, generation: generation,
             files: files)
         (request.transfer, request.offset) = (transfer, offset)
-        let results = try await target.site.copy(request, to: target.server)
+        let results: [CopyRequest.Outcome]
+        do {
+            results = try await target.site.copy(request, to: target.server)
+        } catch {
+            guard error.kind == .failed, target.entry.isMarkedReadOnly else { throw error }
+            throw StepError(
+                .failed,
+                "\(error); remove the mark: `weed volume mark -writable \(request.volume) "
+                    + "-master=\(target.site.name.shellWord)`")
+        }
         guard results.count == files.count else {
             throw StepError(.failed, "\(target.server) did not answer for every file")
         }

@@ -16,6 +16,7 @@ final class Throttle: Sendable {
         var tickets = 0, active = 0, window = 8
         /// When the bytes so far will have been paid for.
         var paidAt: Duration
+        var transferred: UInt64 = 0
     }
 
     let environment: any MirrorEnvironment
@@ -27,6 +28,9 @@ final class Throttle: Sendable {
         (self.bytesPerSecond, self.environment) = (bytesPerSecond, environment)
         state = Mutex(State(paidAt: environment.now))
     }
+
+    /// The bytes of all transfers that have succeeded.
+    var transferred: UInt64 { state.withLock { $0.transferred } }
 
     private func cost(_ bytes: Int) -> Duration {
         bytesPerSecond > 0 ? .seconds(Double(bytes) / bytesPerSecond) : .zero
@@ -51,6 +55,7 @@ final class Throttle: Sendable {
         }
         do {
             bytes = try await body()
+            state.withLock { [bytes] in $0.transferred += UInt64(bytes) }
         } catch {
             isLost = error.kind == .unreachable
             throw error

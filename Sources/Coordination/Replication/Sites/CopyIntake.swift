@@ -109,8 +109,6 @@ package final class CopyIntake: Sendable {
         {
         case .success: return .applied(fingerprint)
         case .failure(.local(.conditionFailed)): return .changed
-        case .failure(let error) where volume.isReadOnly && !volume.isLowOnSpace:
-            throw StepError(.failed, "\(error); see `weed volume mark -writable \(volume.id)`")
         case .failure(let error):
             throw StepError(volume.isLowOnSpace ? .refused : .failed, error.description)
         }

@@ -57,7 +57,12 @@ package final class ReplicaFeed: Sendable {
             openID: status.openID)
         (entry.epoch, entry.phase, entry.isBusy) = (status.epoch, status.phase, isBusy)
         entry.isCurrent = status.isCurrent && !status.isIncomplete
-        (entry.hasTTL, entry.damagedFiles) = (!volume.info.ttl.isNone, status.damagedFiles)
+        let info = volume.info
+        entry.hasTTL = !info.ttl.isNone
+        entry.damagedFiles = status.damagedFiles
+        entry.liveBytes = info.size - min(info.size, info.deletedByteCount)
+        entry.maxKey = info.maxKey
+        entry.isMarkedReadOnly = volume.isMarkedReadOnly
         entry.digest = head.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }
         entry.end = DataPosition(file: head.file, offset: head.end)
         return entry

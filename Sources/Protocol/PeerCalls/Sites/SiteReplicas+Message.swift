@@ -55,6 +55,9 @@ extension VolumeServerPb_ListChangesResponse {
                 (message.sum, message.files) = (digest.sum, digest.files)
             }
             (message.file, message.offset) = (entry.end.file, entry.end.offset)
+            message.liveBytes = entry.liveBytes
+            if let key = entry.maxKey { message.maxKey = key }
+            message.isMarkedReadOnly = entry.isMarkedReadOnly
             return message
         }
     }
@@ -73,6 +76,9 @@ extension VolumeServerPb_ListChangesResponse {
                 entry.digest = ReplicaDigest(sum: message.sum, files: message.files)
             }
             entry.end = DataPosition(file: message.file, offset: message.offset)
+            entry.liveBytes = message.liveBytes
+            entry.maxKey = message.hasMaxKey ? message.maxKey : nil
+            entry.isMarkedReadOnly = message.isMarkedReadOnly
             return entry
         }
         var changes = ServerChanges()

@@ -6,7 +6,11 @@ extension MasterPb_MirrorFindings {
     init(_ findings: MirrorFindings) {
         self.init()
         (pendingVolumes, pendingCount) = (findings.pendingVolumes, findings.pendingCount)
+        pendingBytes = findings.pendingBytes
+        bytesPerSecond = findings.bytesPerSecond
         deletedVolumes = findings.deletedVolumes
+        deletedCount = findings.deletedCount
+        deletedCollections = findings.deletedCollections
         (disputedVolumes, disputedFiles) = (findings.disputedVolumes, findings.disputedFiles)
         (damagedVolumes, damagedFiles) = (findings.damagedVolumes, findings.damagedFiles)
         (kinds, texts) = (findings.problems.map(\.kind.rawValue), findings.problems.map(\.text))
@@ -16,13 +20,57 @@ extension MasterPb_MirrorFindings {
         func cut(_ ids: [VolumeID]) -> [VolumeID] { Array(ids.prefix(MirrorFindings.volumeLimit)) }
         var findings = MirrorFindings()
         (findings.pendingVolumes, findings.pendingCount) = (cut(pendingVolumes), pendingCount)
+        findings.pendingBytes = pendingBytes
+        findings.bytesPerSecond = bytesPerSecond
         findings.deletedVolumes = cut(deletedVolumes)
+        // A mirror process of release 0.5 sends no count.
+        findings.deletedCount = max(deletedCount, UInt64(findings.deletedVolumes.count))
+        findings.deletedCollections = deletedCollections.prefix(MirrorFindings.problemLimit).map {
+            String(decoding: $0.utf8.prefix(255), as: UTF8.self)
+        }
         (findings.disputedVolumes, findings.disputedFiles) = (cut(disputedVolumes), disputedFiles)
         (findings.damagedVolumes, findings.damagedFiles) = (cut(damagedVolumes), damagedFiles)
         findings.problems = zip(kinds, texts).prefix(MirrorFindings.problemLimit).map {
             MirrorFindings.Problem(.init(rawValue: $0) ?? .unavailable, String($1.prefix(2000)))
         }
         return findings
+    }
+}
+
+extension MasterPb_SiteProfile {
+    init(_ profile: SiteProfile) {
+        self.init()
+        masters = profile.masters.map(\.description)
+        rules = profile.rules
+    }
+
+    /// The profile, or `nil` if the message is empty.
+    var decoded: SiteProfile? {
+        let addresses = masters.filter { $0.utf8.count < 300 }.compactMap { PeerAddress($0) }
+        return addresses.isEmpty ? nil : SiteProfile(masters: addresses, rules: rules)
+    }
+}
+
+extension SiteNote {
+    /// Reads a stored note; one that cannot be read is empty, and the mirror process renews it.
+    package init(stored bytes: [UInt8]) {
+        self.init()
+        guard let message = try? MasterPb_SiteNote(serializedBytes: bytes) else { return }
+        pair = message.pair
+        partner = message.partner.decoded
+        generation = message.generation
+        findings = message.findings.decoded
+        largestKey = message.hasLargestKey ? message.largestKey : nil
+    }
+
+    package var stored: [UInt8] {
+        var message = MasterPb_SiteNote()
+        message.pair = pair
+        if let partner { message.partner = .init(partner) }
+        message.generation = generation
+        message.findings = .init(findings)
+        if let largestKey { message.largestKey = largestKey }
+        return message.serializedBytes()
     }
 }
 
@@ -53,6 +101,7 @@ extension MasterPb_DescribeSiteRequest {
         if let time = report.syncedAt { (term, syncedAt) = (time.term, time.time.micros) }
         (maxVolumeID, maxFileKey) = (report.partnerIDs.volume, report.partnerIDs.key)
         (findings, lacksOldFiles) = (.init(report.findings), report.lacksOldFiles)
+        if let profile = report.partner { partner = .init(profile) }
     }
 
     package var report: MirrorReport? {
@@ -62,6 +111,7 @@ extension MasterPb_DescribeSiteRequest {
         if hasSyncedAt { report.syncedAt = LeaderTime(term: term, time: .microseconds(syncedAt)) }
         report.partnerIDs = UsedIDs(volume: maxVolumeID, key: maxFileKey)
         report.lacksOldFiles = lacksOldFiles
+        report.partner = partner.decoded
         return report
     }
 }
@@ -70,7 +120,14 @@ extension MasterPb_DescribeSiteResponse {
     package init(_ overview: SiteOverview) {
         self.init()
         (site, maxLagSeconds) = (overview.state.words, overview.status.maxLagSeconds)
-        (findings, isPlanned) = (.init(overview.status.findings), overview.isPlanned)
+        findings = .init(overview.status.findings)
+        isPlanned = overview.status.isPlanned
+        if let own = overview.profile { profile = .init(own) }
+        if let other = overview.status.partner { partner = .init(other) }
+        profileDigest = overview.profileDigest
+        partnerDigest = overview.partnerDigest
+        unreadableVolumes = overview.unreadableVolumes
+        if let key = overview.keyAtPromotion { keyAtPromotion = key }
         if let age = overview.status.lag { lag = age.micros }
         if let age = overview.baselineAge { baselineAge = age.micros }
         if let age = overview.promotionAge { promotionAge = age.micros }
@@ -96,7 +153,14 @@ extension MasterPb_DescribeSiteResponse {
         overview.now = LeaderTime(term: term, time: .microseconds(now))
         overview.ids = UsedIDs(volume: maxVolumeID, key: maxFileKey)
         overview.servers = servers.compactMap { PeerAddress(advertised: $0) }
-        (overview.isPlanned, overview.isWarmingUp) = (isPlanned, isWarmingUp)
+        overview.isWarmingUp = isWarmingUp
+        overview.status.isPlanned = isPlanned
+        overview.profile = profile.decoded
+        overview.status.partner = partner.decoded
+        overview.profileDigest = profileDigest
+        overview.partnerDigest = partnerDigest
+        overview.unreadableVolumes = unreadableVolumes
+        overview.keyAtPromotion = hasKeyAtPromotion ? keyAtPromotion : nil
         overview.unixSeconds = unixSeconds
         (overview.hasUnconvertedShards, overview.blocker) = (unconvertedShards, blocker)
         overview.defaultReplication = ReplicaPlacement(stored: UInt8(clamping: defaultReplication))
@@ -111,6 +175,8 @@ extension MasterPb_ChangeSiteRequest {
         self.init()
         expected = request.expected.words
         (maxVolumeID, maxFileKey) = (request.partnerIDs.volume, request.partnerIDs.key)
+        if let profile = request.partner { partner = .init(profile) }
+        if let key = request.largestKey { largestKey = key }
         switch request.change {
         case .join(let state, let limit, let isSeeded):
             (kind, site, number, flag) = ("join", state.words, limit, isSeeded)
@@ -123,6 +189,9 @@ extension MasterPb_ChangeSiteRequest {
         case .detach: kind = "detach"
         case .createVolume(let entry): (kind, volume) = ("createVolume", .init(entry))
         case .deleteVolume(let id): (kind, number) = ("deleteVolume", UInt64(id))
+        case .forgetVolume(let id):
+            kind = "forgetVolume"
+            number = UInt64(id)
         }
     }
 
@@ -137,12 +206,16 @@ extension MasterPb_ChangeSiteRequest {
             case "detach": .detach
             case "createVolume": .createVolume(volume.decoded)
             case "deleteVolume": VolumeID(exactly: number).map { .deleteVolume($0) }
+            case "forgetVolume": VolumeID(exactly: number).map { .forgetVolume($0) }
             default: nil
             }
-        return SiteRequest(
+        var request = SiteRequest(
             try StepError.known(change, "change"),
             expecting: try StepError.known(SiteState(words: expected), "role"),
             partnerIDs: UsedIDs(volume: maxVolumeID, key: maxFileKey))
+        request.partner = partner.decoded
+        request.largestKey = hasLargestKey ? largestKey : nil
+        return request
     }
 }
 

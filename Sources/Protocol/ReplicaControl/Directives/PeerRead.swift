@@ -149,6 +149,8 @@ package struct PeerReadReply: Sendable, Hashable {
     package var clock: UInt64 = 0
     /// In a reply to `states`, how long the content has certainly not been rolled back.
     package var currentFor = Duration.zero
+    /// In a reply to `states`, how long the replica has certainly kept every tombstone.
+    package var keepsTombstonesFor = Duration.zero
 
     package init() {}
 }

@@ -19,7 +19,16 @@ package struct MirrorFindings: Sendable, Hashable {
     package var pendingVolumes: [VolumeID] = []
     /// The number of all pending volumes, listed or not.
     package var pendingCount: UInt64 = 0
+    /// About how many bytes the pending volumes lack.
+    package var pendingBytes: UInt64 = 0
+    /// The rate of the copies in the last minute.
+    package var bytesPerSecond: UInt64 = 0
+    /// The volumes that the primary has deleted, and the standby still keeps.
     package var deletedVolumes: [VolumeID] = []
+    /// The number of all such volumes, listed or not.
+    package var deletedCount: UInt64 = 0
+    /// The collections of the listed ones.
+    package var deletedCollections: [String] = []
     package var disputedVolumes: [VolumeID] = []
     package var damagedVolumes: [VolumeID] = []
     package var disputedFiles: UInt64 = 0
@@ -27,6 +36,37 @@ package struct MirrorFindings: Sendable, Hashable {
     package var problems: [Problem] = []
 
     package init() {}
+
+    /// The differences between the sites that do not raise the lag.
+    package var beyondLag: MirrorFindings {
+        get {
+            var part = MirrorFindings()
+            part.beyondLag = self
+            return part
+        }
+        set {
+            deletedVolumes = newValue.deletedVolumes
+            deletedCount = newValue.deletedCount
+            deletedCollections = newValue.deletedCollections
+            damagedVolumes = newValue.damagedVolumes
+            damagedFiles = newValue.damagedFiles
+        }
+    }
+
+    /// How long the pending bytes take at the present rate; `nil` while nothing is copied.
+    package var secondsLeft: UInt64? {
+        bytesPerSecond == 0 ? nil : pendingBytes / bytesPerSecond + min(1, pendingBytes)
+    }
+
+    /// The pending bytes and their time, or `nil` if there are none.
+    package var progressText: String? {
+        guard pendingBytes > 0 else { return nil }
+        let time = secondsLeft.map {
+            ", which takes about \(Quantity.time(Int64(clamping: $0))) "
+                + "at \(Quantity.size(bytesPerSecond))/s"
+        }
+        return "\(Quantity.size(pendingBytes)) left to copy\(time ?? "")"
+    }
 }
 
 /// What a mirror process tells a leader in each round.
@@ -45,6 +85,8 @@ package struct MirrorReport: Sendable {
     /// Whether the standby lacks changes from before an earlier `syncedAt`, so that the lag is unknown.
     package var lacksOldFiles = false
     package var partnerIDs = UsedIDs()
+    /// The other site's profile, if this site remembers an outdated one.
+    package var partner: SiteProfile?
     package var findings = MirrorFindings()
 
     package init(process: UInt64) { self.process = process }
@@ -58,6 +100,10 @@ package struct MirrorStatus: Sendable {
     /// The standby has every change that was acknowledged longer ago; `nil` until it has all volumes.
     package var lag: Duration?
     package var maxLagSeconds: UInt64 = 0
+    /// Whether the last promotion or fence was part of a switchover.
+    package var isPlanned = false
+    /// The other site, as last seen; `nil` until a command or process of release 0.6 has told.
+    package var partner: SiteProfile?
     package var findings = MirrorFindings()
 
     package init() {}
@@ -81,7 +127,10 @@ package struct MirrorStatus: Sendable {
         if let lagSeconds { json.value(lagSeconds) } else { json.null() }
         json.field("maxLagSeconds", maxLagSeconds)
         json.field("isBehind", state.role != .none && isBehind)
+        if let partner { json.field("peer", partner.masterList) }
         json.field("pendingVolumeCount", findings.pendingCount)
+        json.field("pendingBytes", findings.pendingBytes)
+        if let seconds = findings.secondsLeft { json.field("secondsLeft", seconds) }
         for (name, ids) in [
             ("pendingVolumes", findings.pendingVolumes),
             ("deletedVolumes", findings.deletedVolumes),

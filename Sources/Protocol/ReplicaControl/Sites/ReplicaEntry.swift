@@ -24,6 +24,11 @@ package struct ReplicaEntry: Sendable, Hashable {
     /// The digest of the records before ``end``; `nil` until the replica has fingerprints.
     package var digest: ReplicaDigest?
     package var end = DataPosition()
+    /// The size of the records that a copy would take; 0 from release 0.5.
+    package var liveBytes: UInt64 = 0
+    /// No file of the replica has a larger key; `nil` from release 0.5.
+    package var maxKey: NeedleKey?
+    package var isMarkedReadOnly = false
 
     package init(volume: VolumeID, directory: DirectoryID, openID: OpenID) {
         (self.volume, self.directory, self.openID) = (volume, directory, openID)

@@ -5,8 +5,15 @@ package import Model
 /// Times are given as ages, so that the sites' clocks need not agree. `nil` is an unknown age.
 package struct SiteOverview: Sendable {
     package var status = MirrorStatus()
-    /// Whether the last promotion or fence was part of a switchover.
-    package var isPlanned = false
+    /// The site's own profile; a mirror process gets only the digests.
+    package var profile: SiteProfile?
+    /// The digests of that profile and of the remembered partner's; 0 if there is none.
+    package var profileDigest: UInt64 = 0
+    package var partnerDigest: UInt64 = 0
+    /// The first volumes whose shards or objects cannot be read.
+    package var unreadableVolumes: [VolumeID] = []
+    /// See ``SiteNote/largestKey``.
+    package var keyAtPromotion: NeedleKey?
     /// How long ago the site had nothing that its partner's history lacked, besides the last sync.
     package var baselineAge: Duration?
     /// How long ago the site stopped being the standby.

@@ -14,12 +14,18 @@ package struct SiteRequest: Sendable {
         case detach
         case createVolume(CatalogEntry)
         case deleteVolume(VolumeID)
+        /// Gives up a volume that has no connected replica.
+        case forgetVolume(VolumeID)
     }
 
     package var change: Change
     /// The state that the sender has seen, so that a delayed request has no effect.
     package var expected: SiteState
     package var partnerIDs: UsedIDs
+    /// The other site's profile, to be remembered.
+    package var partner: SiteProfile?
+    /// With a forced promotion, the ``SiteNote/largestKey``.
+    package var largestKey: NeedleKey?
 
     package init(_ change: Change, expecting state: SiteState, partnerIDs: UsedIDs = UsedIDs()) {
         (self.change, expected, self.partnerIDs) = (change, state, partnerIDs)

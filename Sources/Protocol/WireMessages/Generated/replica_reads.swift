@@ -193,6 +193,7 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
     public var offset: UInt64 = 0
     public var clock: UInt64 = 0
     public var currentMicros: Int64 = 0
+    public var tombstoneMicros: Int64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -208,6 +209,7 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         case 9: try reader.read(&offset)
         case 10: try reader.read(&clock)
         case 11: try reader.read(&currentMicros)
+        case 12: try reader.read(&tombstoneMicros)
         default: reader.keep()
         }
     }
@@ -223,5 +225,6 @@ public struct VolumeServerPb_ReadReplicaResponse: WireMessage {
         writer.write(9, offset)
         writer.write(10, clock)
         writer.write(11, currentMicros)
+        writer.write(12, tombstoneMicros)
     }
 }

@@ -80,6 +80,15 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
         public var files: UInt64 = 0
         public var file: UInt64 = 0
         public var offset: UInt64 = 0
+        public var liveBytes: UInt64 = 0
+        public var maxKey: UInt64 {
+            get { _maxKey ?? 0 }
+            set { _maxKey = newValue }
+        }
+        public var hasMaxKey: Bool { _maxKey != nil }
+        public mutating func clearMaxKey() { _maxKey = nil }
+        private var _maxKey: UInt64?
+        public var isMarkedReadOnly = false
         public var unknownFields: [UInt8] = []
         public init() {}
         public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -97,6 +106,9 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
             case 11: try reader.read(&files)
             case 12: try reader.read(&file)
             case 13: try reader.read(&offset)
+            case 15: try reader.read(&liveBytes)
+            case 17: try reader.read(&_maxKey)
+            case 18: try reader.read(&isMarkedReadOnly)
             default: reader.keep()
             }
         }
@@ -114,6 +126,9 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
             writer.write(11, files)
             writer.write(12, file)
             writer.write(13, offset)
+            writer.write(15, liveBytes)
+            writer.write(17, _maxKey)
+            writer.write(18, isMarkedReadOnly)
         }
     }
 

@@ -22,6 +22,10 @@ public struct MasterPb_MirrorFindings: WireMessage {
     public var damagedFiles: UInt64 = 0
     public var kinds: [String] = []
     public var texts: [String] = []
+    public var deletedCount: UInt64 = 0
+    public var deletedCollections: [String] = []
+    public var pendingBytes: UInt64 = 0
+    public var bytesPerSecond: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -35,6 +39,10 @@ public struct MasterPb_MirrorFindings: WireMessage {
         case 7: try reader.read(&damagedFiles)
         case 8: try reader.read(&kinds)
         case 9: try reader.read(&texts)
+        case 10: try reader.read(&deletedCount)
+        case 11: try reader.read(&deletedCollections)
+        case 12: try reader.read(&pendingBytes)
+        case 13: try reader.read(&bytesPerSecond)
         default: reader.keep()
         }
     }
@@ -48,6 +56,75 @@ public struct MasterPb_MirrorFindings: WireMessage {
         writer.write(7, damagedFiles)
         writer.write(8, kinds)
         writer.write(9, texts)
+        writer.write(10, deletedCount)
+        writer.write(11, deletedCollections)
+        writer.write(12, pendingBytes)
+        writer.write(13, bytesPerSecond)
+    }
+}
+
+/// The masters of a site, and a line for each of its settings and rules.
+public struct MasterPb_SiteProfile: WireMessage {
+    public var masters: [String] = []
+    public var rules: [String] = []
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&masters)
+        case 2: try reader.read(&rules)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, masters)
+        writer.write(2, rules)
+    }
+}
+
+/// What the masters of a site store about its mirror, besides the role.
+public struct MasterPb_SiteNote: WireMessage {
+    public var pair: UInt64 = 0
+    public var partner: MasterPb_SiteProfile {
+        get { _partner ?? .init() }
+        set { _partner = newValue }
+    }
+    public var hasPartner: Bool { _partner != nil }
+    public mutating func clearPartner() { _partner = nil }
+    private var _partner: MasterPb_SiteProfile?
+    public var generation: UInt64 = 0
+    public var findings: MasterPb_MirrorFindings {
+        get { _findings ?? .init() }
+        set { _findings = newValue }
+    }
+    public var hasFindings: Bool { _findings != nil }
+    public mutating func clearFindings() { _findings = nil }
+    private var _findings: MasterPb_MirrorFindings?
+    public var largestKey: UInt64 {
+        get { _largestKey ?? 0 }
+        set { _largestKey = newValue }
+    }
+    public var hasLargestKey: Bool { _largestKey != nil }
+    public mutating func clearLargestKey() { _largestKey = nil }
+    private var _largestKey: UInt64?
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&pair)
+        case 2: try reader.read(&_partner)
+        case 3: try reader.read(&generation)
+        case 4: try reader.read(&_findings)
+        case 5: try reader.read(&_largestKey)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, pair)
+        writer.write(2, _partner)
+        writer.write(3, generation)
+        writer.write(4, _findings)
+        writer.write(5, _largestKey)
     }
 }
 
@@ -109,6 +186,13 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
     public mutating func clearFindings() { _findings = nil }
     private var _findings: MasterPb_MirrorFindings?
     public var lacksOldFiles = false
+    public var partner: MasterPb_SiteProfile {
+        get { _partner ?? .init() }
+        set { _partner = newValue }
+    }
+    public var hasPartner: Bool { _partner != nil }
+    public mutating func clearPartner() { _partner = nil }
+    private var _partner: MasterPb_SiteProfile?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -123,6 +207,7 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
         case 8: try reader.read(&maxFileKey)
         case 9: try reader.read(&_findings)
         case 10: try reader.read(&lacksOldFiles)
+        case 11: try reader.read(&_partner)
         default: reader.keep()
         }
     }
@@ -137,10 +222,11 @@ public struct MasterPb_DescribeSiteRequest: WireMessage {
         writer.write(8, maxFileKey)
         writer.write(9, _findings)
         writer.write(10, lacksOldFiles)
+        writer.write(11, _partner)
     }
 }
 
-/// The findings are left out for a mirror process.
+/// The findings and both profiles are left out for a mirror process.
 public struct MasterPb_DescribeSiteResponse: WireMessage {
     public var site: [UInt64] = []
     public var lag: Int64 {
@@ -193,6 +279,30 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
     private var _cursor: VolumeServerPb_ChangeCursor?
     public var rows: [MasterPb_CatalogEntry] = []
     public var unixSeconds: UInt64 = 0
+    public var profile: MasterPb_SiteProfile {
+        get { _profile ?? .init() }
+        set { _profile = newValue }
+    }
+    public var hasProfile: Bool { _profile != nil }
+    public mutating func clearProfile() { _profile = nil }
+    private var _profile: MasterPb_SiteProfile?
+    public var partner: MasterPb_SiteProfile {
+        get { _partner ?? .init() }
+        set { _partner = newValue }
+    }
+    public var hasPartner: Bool { _partner != nil }
+    public mutating func clearPartner() { _partner = nil }
+    private var _partner: MasterPb_SiteProfile?
+    public var profileDigest: UInt64 = 0
+    public var partnerDigest: UInt64 = 0
+    public var unreadableVolumes: [UInt32] = []
+    public var keyAtPromotion: UInt64 {
+        get { _keyAtPromotion ?? 0 }
+        set { _keyAtPromotion = newValue }
+    }
+    public var hasKeyAtPromotion: Bool { _keyAtPromotion != nil }
+    public mutating func clearKeyAtPromotion() { _keyAtPromotion = nil }
+    private var _keyAtPromotion: UInt64?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -218,6 +328,12 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
         case 19: try reader.read(&_cursor)
         case 20: try reader.read(&rows)
         case 21: try reader.read(&unixSeconds)
+        case 22: try reader.read(&_profile)
+        case 23: try reader.read(&_partner)
+        case 24: try reader.read(&profileDigest)
+        case 25: try reader.read(&partnerDigest)
+        case 26: try reader.read(&unreadableVolumes)
+        case 27: try reader.read(&_keyAtPromotion)
         default: reader.keep()
         }
     }
@@ -243,10 +359,16 @@ public struct MasterPb_DescribeSiteResponse: WireMessage {
         writer.write(19, _cursor)
         writer.write(20, rows)
         writer.write(21, unixSeconds)
+        writer.write(22, _profile)
+        writer.write(23, _partner)
+        writer.write(24, profileDigest)
+        writer.write(25, partnerDigest)
+        writer.write(26, unreadableVolumes)
+        writer.write(27, _keyAtPromotion)
     }
 }
 
-/// kind is join, setMaxLag, yield, follow, promote, detach, createVolume or deleteVolume.
+/// kind is join, setMaxLag, yield, follow, promote, detach, createVolume, deleteVolume or forgetVolume.
 /// number is its limit in seconds, generation or volume id, and flag says seeded, planned or resolved.
 public struct MasterPb_ChangeSiteRequest: WireMessage {
     public var kind = ""
@@ -263,6 +385,20 @@ public struct MasterPb_ChangeSiteRequest: WireMessage {
     public var expected: [UInt64] = []
     public var maxVolumeID: UInt32 = 0
     public var maxFileKey: UInt64 = 0
+    public var partner: MasterPb_SiteProfile {
+        get { _partner ?? .init() }
+        set { _partner = newValue }
+    }
+    public var hasPartner: Bool { _partner != nil }
+    public mutating func clearPartner() { _partner = nil }
+    private var _partner: MasterPb_SiteProfile?
+    public var largestKey: UInt64 {
+        get { _largestKey ?? 0 }
+        set { _largestKey = newValue }
+    }
+    public var hasLargestKey: Bool { _largestKey != nil }
+    public mutating func clearLargestKey() { _largestKey = nil }
+    private var _largestKey: UInt64?
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -275,6 +411,8 @@ public struct MasterPb_ChangeSiteRequest: WireMessage {
         case 6: try reader.read(&expected)
         case 7: try reader.read(&maxVolumeID)
         case 8: try reader.read(&maxFileKey)
+        case 9: try reader.read(&_partner)
+        case 10: try reader.read(&_largestKey)
         default: reader.keep()
         }
     }
@@ -287,6 +425,8 @@ public struct MasterPb_ChangeSiteRequest: WireMessage {
         writer.write(6, expected)
         writer.write(7, maxVolumeID)
         writer.write(8, maxFileKey)
+        writer.write(9, _partner)
+        writer.write(10, _largestKey)
     }
 }
 

@@ -54,7 +54,7 @@ enum MirrorPlant: CaseIterable {
                 CatalogEntry(
                     volume: $0, collection: "", ttl: .none, condition: .deleted, members: [])
             }
-        case .followsWithoutResolve: overview.isPlanned = true
+        case .followsWithoutResolve: overview.status.isPlanned = true
         case .resolveIgnoresSync where site.mirror.isResolving: overview.status.lag = nil
         default: break
         }

@@ -193,7 +193,7 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         defer { isResolving = false }
         for isDryRun in keeps ? [false] : [true, false] {
             let summary = try perform { [self] in
-                var options = Resolver.Options(keeps: keeps)
+                var options = Resolver.Options(keeps ? .keep : .discard)
                 options.isDryRun = isDryRun
                 var resolver = Resolver(
                     site, primary: partner(of: site), options, output: ledger, self)

@@ -20,6 +20,8 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     var cutUntil: Ticks = 0, stallUntil: Ticks = 0, noiseUntil: Ticks = 0
     /// How long the next copy is under way.
     var nextCopyDelay: Ticks?
+    /// The note in the masters' state.
+    var note = SiteNote()
     private var services: [Int: (server: Server, intake: CopyIntake, feed: ReplicaFeed)] = [:]
 
     init(_ name: String, _ world: World, _ mirror: MirrorWorld) {
@@ -33,7 +35,7 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     var status: MirrorStatus? {
         world.leader.map {
             $0.siteMemory.status(
-                $0.catalog.site,
+                $0.catalog.site, note,
                 .init(
                     $0.conditions,
                     wallNanoseconds: LeaderResources(site: self, leader: $0).wallClock))
@@ -194,6 +196,15 @@ struct LeaderResources: SiteResources {
     }
     var usedIDs: UsedIDs {
         UsedIDs(volume: world.register.maxVolumeID, key: world.register.keyCeiling - 1)
+    }
+
+    var masters: [PeerAddress] { [PeerAddress(host: site.name, port: 9333)] }
+    var defaultReplication: ReplicaPlacement { ReplicaPlacement(stored: site.replication) }
+    var note: SiteNote { site.note }
+
+    func store(_ note: SiteNote) async throws(StepError) {
+        guard leader === world.leader else { throw StepError(.failed, "this master leads no more") }
+        site.note = note
     }
 
     func raise(to ids: UsedIDs) async throws(StepError) {

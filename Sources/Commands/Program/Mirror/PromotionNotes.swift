@@ -1,0 +1,125 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Log
+internal import Mirror
+internal import Model
+internal import ReplicaControl
+
+/// Says how a site differs from its primary, before clients come to depend on it.
+struct PromotionNotes {
+    /// The maximum number of rules that are named for each site.
+    private static let ruleLimit = 10
+
+    private let status: MirrorStatus
+    private let site: RemoteSite
+
+    init(_ status: MirrorStatus, of site: RemoteSite) {
+        self.status = status
+        self.site = site
+    }
+
+    private var findings: MirrorFindings { status.findings }
+    private var masterFlag: String { "-master=\(site.name.shellWord)" }
+
+    /// The volumes that the primary has deleted, with their collections.
+    private var deletedVolumes: String {
+        let names = findings.deletedCollections.map {
+            $0.isEmpty ? "the default one" : $0.shellWord
+        }
+        return "\(Quantity.count(findings.deletedCount, "volume")) that the primary has deleted"
+            + (names.isEmpty ? "" : " (collection: \(names.joined(separator: ", ")))")
+    }
+
+    /// The listed ones among them, as the arguments of a command.
+    private var deletedIDs: String {
+        findings.deletedVolumes.map(String.init).joined(separator: " ")
+    }
+
+    /// What is missing or comes back if the site goes on without the other one.
+    var shortfalls: [String] {
+        switch status.state.role {
+        case .none: return []
+        case .primary: return ["its changes will no longer be copied"]
+        case .fenced: return ["it lacks whatever the other site has changed as the primary"]
+        case .standby: break
+        }
+        var all = [
+            status.lag == nil
+                ? "its copy is unfinished, so it may lack any file"
+                : "it may lack the changes of the last \(status.lagText), so that such uploads are "
+                    + "missing and such deletes are undone"
+        ]
+        if findings.damagedFiles > 0 {
+            all.append(
+                "it lacks the latest version of \(Quantity.count(findings.damagedFiles, "file")) "
+                    + "that the primary cannot read, in volume \(findings.damagedVolumes.ranges)")
+        }
+        if findings.disputedFiles > 0 {
+            all.append(
+                "it serves \(Quantity.count(findings.disputedFiles, "disputed file")) "
+                    + "that a client may have deleted, in volume \(findings.disputedVolumes.ranges)"
+            )
+        }
+        if findings.deletedCount > 0 {
+            all.append(
+                "it brings back \(deletedVolumes); to delete "
+                    + "\(Quantity.count(findings.deletedVolumes.count, "volume")) again, run "
+                    + "`weed volume delete \(masterFlag) \(deletedIDs)`")
+        }
+        return all
+    }
+
+    /// What a switchover drops.
+    var droppedVolumes: [String] {
+        guard findings.deletedCount > 0 else { return [] }
+        return [
+            "it drops the last copy of \(deletedVolumes); to bring back "
+                + "\(Quantity.count(findings.deletedVolumes.count, "volume")), first run "
+                + "`weed mirror resolve \(masterFlag) -keep -dir=resolved \(deletedIDs)`"
+        ]
+    }
+
+    /// The titles of the site's serious health issues.
+    var troubles: [String] {
+        do {
+            return try AdminSession.with(site.masterList) { cluster async throws(CommandFailure) in
+                try await cluster.seriousTroubles()
+            }
+        } catch {
+            // Only the gRPC ports have to be within reach.
+            Terminal.error(
+                "weed: warning: the health of \(site.name) was not checked: \(error)", .warning)
+            return []
+        }
+    }
+
+    /// Returns the settings and rules that differ; without `peer`, the remembered ones count.
+    func differingRules(from peer: RemoteSite?) throws -> [String] {
+        let (own, other) = try LiveMirror().run { [site, status] _ in
+            (
+                try await site.describe().profile,
+                try await peer?.describe().profile ?? status.partner
+            )
+        }
+        guard let own, let other else {
+            return ["its rules were not compared with those of the other site, which are unknown"]
+        }
+        return [
+            ("only the other site has", other.rules(missingIn: own)),
+            ("only this site has", own.rules(missingIn: other)),
+        ].filter { !$1.isEmpty }.map {
+            "the rules differ: \($0) \($1.map { "[\($0)]" }.listed(Self.ruleLimit))"
+        }
+    }
+
+    /// Returns a warning if read-only marks would keep `peer` from following.
+    func marks(on peer: RemoteSite) throws -> [String] {
+        let ids = try LiveMirror().run { try await SiteRoles(peer, $0).markedVolumes() }
+        guard !ids.isEmpty else { return [] }
+        return [
+            "volume \(ids.ranges) is marked read-only only on \(peer.name), and a change of it "
+                + "here would stop the mirror: mark it here too, or remove the mark there"
+        ]
+    }
+}
