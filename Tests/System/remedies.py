@@ -1,0 +1,382 @@
+#!/usr/bin/env python3
+"""Follows the remedies that status prints, as printed, while a client goes on writing, and compares the files with a ledger.
+
+Every printed command must be in docs/reference/remedies.md, and the first one of each remedy must lose nothing. `table` checks the
+page against the sources. WEED_BINARY names the binary.
+"""
+
+import os
+import re
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parent / "lib"))
+import remedy_table
+from cells import check
+from ledger import Ledger, follow, printed_commands
+from local_cluster import run_scenarios
+from procedures import Example
+from remedy_table import form
+
+HARMLESS = remedy_table.listed("Commands that lose nothing")
+
+
+class Operator(Example):
+    def begin(self, ledger, replication="001", servers=3):
+        """Stores files in volume 1, where the client's uploads also go for as long as it takes them."""
+        ledger.query = f"collection=pics&replication={replication}"
+        self.set_up(ledger, replication, servers)
+        ledger.upload(30)
+
+    def remedy(self, wanted):
+        """Waits for the remedy that has a command of this form, and returns it."""
+        def find():
+            remedies = [issue["remedy"] for issue in self.ask("/cluster/report")["troubles"]]
+            for forms in ([form(command.removeprefix("weed ")) for command in printed_commands(text)] for text in remedies):
+                assert set(forms) <= remedy_table.listed() and set(forms[:1]) <= HARMLESS, remedies
+            check(found := [text for text in remedies if self.command(text, wanted)], str(remedies))
+            return found[0]
+        return self.wait(f"a remedy with `{wanted}`", find)
+
+    def command(self, remedy, wanted):
+        return next((command for command in printed_commands(remedy) if form(command.removeprefix("weed ")) == form(wanted)), None)
+
+    def follow(self, *wanted, says=""):
+        """Pastes a remedy's first command, and then the commands of these forms. Returns the remedy, which must have `says`."""
+        remedy = self.remedy(wanted[0])
+        check(says in remedy, f"the remedy does not say {says!r}: {remedy}")
+        commands = [self.command(remedy, one) for one in wanted]
+        if (first := printed_commands(remedy)[0]) != commands[0] and "<directory>" not in first:
+            check("usage:" not in follow(self, first, code=None), f"`{first}` is refused")
+        for command in commands:
+            check(command and "-all" not in command.split(), f"the remedy lacks one of {wanted}, with its volumes: {remedy}")
+            follow(self, command, {"<backup>": "backup"})
+        return remedy
+
+    def end(self, ledger, excused=(), shards=0):
+        """Waits for health and for more changes, and returns the differences from the ledger."""
+        self.settle(shards)
+        ledger.await_changes(20)
+        return ledger.check(excused=excused)
+
+    def changes_after_backup(self, ledger):
+        """Takes a backup, lets the client go on, and returns a function that lists the files of volume 1 changed since."""
+        start = len(ledger.acknowledged)
+        self.back_up()
+        ledger.await_changes(40)
+        return lambda: {fid for fid in ledger.acknowledged[start:] if fid.startswith("1,")}
+
+
+def files_of(ledger, volume=1):
+    return {fid for fid in list(ledger.contents) if fid.startswith(f"{volume},")}
+
+
+def table(*_):
+    sample = 'advice.command(\n"volume delete -yes -node=\\(url(of: key)) "\n + "-force \\(ids)") // weed does'
+    check(list(remedy_table.forms_in(sample)) == ["volume delete -force -node -yes"], "commands are not found in sources")
+    missing = {words: name for words, name in remedy_table.printable().items() if words not in remedy_table.listed()}
+    check(not missing, f"docs/reference/remedies.md lacks {missing}")
+    check(None not in remedy_table.listed(), "docs/reference/remedies.md has a command that does not exist")
+
+
+def server_down(lab, ledger):
+    lab.begin(ledger)
+    with ledger.traffic():
+        lab.stop(lab.third)
+        lab.follow("volume repair")
+        lab.wait("the list", lambda: lab.follow("cluster forget"))
+        lab.end(ledger)
+
+
+def too_few_servers(lab, ledger):
+    lab.begin(ledger, servers=2)
+    with ledger.traffic():
+        lab.stop(lab.third)
+        lab.follow("volume accept", "volume replication", says="only on 1 missing replica")
+        ledger.query = "collection=pics"
+        lab.end(ledger)
+
+
+def restore_and_return(lab, ledger):
+    """Restores volume 1, and returns the files that the remedy gives up. The other volumes keep their later changes."""
+    changed = lab.changes_after_backup(ledger)
+    lab.stop(lab.third)
+    ledger.await_changes(20)
+    given_up = changed()
+    lab.follow("restore -replaceLost", says="undoes the later uploads, overwrites and deletes of 1 volume")
+    check(lab.end(ledger, given_up).lost, "the backup had every file")
+    lab.join(lab.third)
+    return given_up
+
+
+def merged_after_restore(lab, ledger):
+    lab.begin(ledger, "000")
+    with ledger.traffic():
+        restore_and_return(lab, ledger)
+        lab.follow("volume merge -yes -node", says="can bring back deleted ones")
+        lab.end(ledger)
+
+
+def discarded_after_restore(lab, ledger):
+    lab.begin(ledger, "000")
+    with ledger.traffic():
+        given_up = restore_and_return(lab, ledger)
+        remedy = lab.follow("volume delete -yes -node")
+        found = lab.end(ledger, given_up)
+    count = int(re.search(r"the only copy of (\d+) file", remedy)[1])
+    check(len(found.lost | found.stale) <= count, f"the remedy counted {count} files, and these differ: {found}")
+
+
+def given_up(lab, ledger):
+    lab.begin(ledger, "000")
+    with ledger.traffic():
+        lab.stop(lab.third)
+        lab.follow("volume forget", says="every file of 1 volume")
+        check(lab.end(ledger, files_of(ledger)).lost, "the volume is still served")
+        lab.join(lab.third)
+        lab.end(ledger)
+
+
+def many_lost_volumes(lab, _):
+    lab.start(1)
+    lab.join(large := lab.new_server("-max=400"))
+    lab.grow("pics", "-count=300", f"-node={large.address}")
+    lab.stop(large)
+    lab.follow("volume forget", says="(for 256 of the 300 volumes)")
+    lab.wait("the rest", lambda: lab.run("status", code=1, says="44 volumes are unavailable"))
+    check("(for" not in lab.follow("volume forget"), "the remedy leaves volumes out")
+    lab.settle(0)
+
+
+def save_copy(lab):
+    with lab.stopped(lab.third):
+        for name in "pics_1.dat", "pics_1.vif":
+            shutil.copy(lab.third.directory / name, lab.base)
+    lab.settle(0)
+
+
+def reveal_copy(lab):
+    for name in "pics_1.dat", "pics_1.vif":
+        shutil.copy(lab.base / name, lab.first.directory)
+    lab.first.signal(signal.SIGHUP)
+
+
+def old_disk(lab, ledger):
+    lab.begin(ledger, "000")
+    save_copy(lab)
+    start = len(ledger.acknowledged)
+    with ledger.traffic():
+        ledger.await_changes(30)
+        lab.stop(lab.third)
+        given_up = set(ledger.acknowledged[start:]) & files_of(ledger)
+        reveal_copy(lab)
+        lab.follow("volume accept -node", says="undoes the latest changes of 1 volume")
+        lab.end(ledger, given_up)
+
+
+def stale_replica(lab, ledger):
+    lab.begin(ledger, "000")
+    save_copy(lab)
+    # The command refuses, as it should, if a file of the copy is overwritten after the comparison.
+    ledger.changeable = []
+    with ledger.traffic():
+        reveal_copy(lab)
+        lab.follow("volume delete -node", says="deletes 1 replica once")
+        lab.end(ledger)
+    check(not (lab.first.directory / "pics_1.dat").exists(), "the replica is still there")
+
+
+def deleted_volume(lab, ledger):
+    lab.begin(ledger, "000")
+    save_copy(lab)
+    # A replica that is away keeps the deleted volume in the catalog.
+    lab.stop(lab.third)
+    lab.run("volume delete -yes", 1)
+    files = ledger.live()
+    with ledger.traffic():
+        reveal_copy(lab)
+        lab.follow("volume accept -node", says=f"back with {len(files)} files")
+        lab.end(ledger)
+
+
+def spared_file(ledger):
+    """Stores a file that the client leaves alone, and returns its content."""
+    ledger.expect(fid := "1,7fff637037d6", {"deleted"})
+    ledger.change(fid, data := ledger.random.randbytes(5000))
+    ledger.changeable = [other for other in ledger.changeable if other != fid]
+    return data
+
+
+def damaged_file(lab, ledger):
+    lab.begin(ledger, "000", servers=1)
+    data = spared_file(ledger)
+    with ledger.traffic():
+        lab.changes_after_backup(ledger)
+        with lab.stopped(lab.third), open(lab.third.directory / "pics_1.dat", "r+b") as file:
+            os.pwrite(file.fileno(), b"damage", file.read().index(data) + 100)
+        lab.wait("the damage", lambda: lab.run("volume verify", 1, code=1, says="is damaged"))
+        lab.follow("restore -damaged", says="up to 1 damaged file")
+        lab.end(ledger)
+
+
+def lost_part(lab, ledger):
+    """The end of the data file is cut off, within a file that the backup has."""
+    lab.begin(ledger, "000", servers=1)
+    lab.grow("pics", "-count=1")
+    data = spared_file(ledger)
+    with ledger.traffic():
+        changed = lab.changes_after_backup(ledger)
+        with lab.stopped(lab.third), open(lab.third.directory / "pics_1.dat", "r+b") as file:
+            file.truncate(file.read().index(data) + 100)
+        given_up = changed()
+        remedy = lab.follow("volume mark -writable", "restore -damaged -lost", says="old files of 1 volume may return")
+        check(printed_commands(remedy)[0].startswith("weed volume verify"), f"the first command accepts the loss: {remedy}")
+        # The backup lacks the files that were uploaded after it, so they are deleted as the remedy says.
+        for fid in ledger.compare().unreadable & given_up:
+            ledger.change(fid, None)
+        lab.end(ledger, given_up)
+
+
+def different_replicas(lab, ledger):
+    lab.begin(ledger, servers=2)
+    ledger.expect(fid := "1,7fff637037d6", {"deleted"})
+    lab.request(lab.second.port, f"/{fid}?type=replicate", "PUT", b"only here")
+    del ledger.locks[fid]
+    with ledger.traffic():
+        lab.follow("volume merge -yes", says="brings back files")
+        lab.end(ledger)
+    check(lab.request(lab.third.port, f"/{fid}?proxied=true").body == b"only here", "the replicas were not merged")
+
+
+def restarted_replica(lab, ledger):
+    lab.begin(ledger)
+    with ledger.traffic():
+        lab.stop(lab.third)
+        with lab.stopped(lab.second):
+            pass
+        lab.follow("volume accept", says="only on 1 missing replica")
+        lab.wait("the repair", lambda: lab.follow("volume repair"))
+        lab.end(ledger)
+
+
+def unopenable_replica(lab, ledger):
+    lab.begin(ledger)
+    with ledger.traffic():
+        with lab.stopped(lab.third), open(lab.third.directory / "pics_1.dat", "r+b") as file:
+            file.write(bytes(8))
+        lab.follow("volume delete -node", says="once the others are verified")
+        lab.follow("volume repair")
+        lab.end(ledger)
+
+
+def dead_master(lab, ledger):
+    ledger.query += "&replication=001"
+    lab.set_up(ledger, masters=3)
+    with ledger.traffic():
+        lab.masters.pop().kill()
+        lab.follow("raft remove")
+        lab.end(ledger)
+
+
+def reached_quota(lab, ledger):
+    lab.begin(ledger)
+    with ledger.traffic():
+        lab.run("collection set -quota=10kB", "pics", code=None)
+        follow(lab, lab.command(lab.remedy("collection set"), "collection set"), {"<size>": "1GB"})
+        ledger.upload(1)
+        lab.end(ledger)
+
+
+def read_only_mark(lab, ledger):
+    lab.begin(ledger)
+    with ledger.traffic():
+        lab.run("volume mark -readonly", 1)
+        lab.follow("volume mark -writable")
+        lab.end(ledger)
+    lab.wait("the end of the note", lambda: "read-only" not in lab.run("status"))
+
+
+def blocked_drain(lab, ledger):
+    lab.begin(ledger, servers=2)
+    with ledger.traffic():
+        lab.run("drain -patience=1", lab.third.address, code=1)
+        lab.follow("drain -stop")
+        lab.end(ledger)
+
+
+def encode(lab, ledger):
+    lab.begin(ledger)
+    lab.back_up()
+    lab.run("volume encode -force -shards=4+2", 1)
+    lab.settle(6)
+
+
+def lose_shards(lab, count):
+    with lab.stopped(*lab.servers):
+        for shard in sorted(lab.shards(), key=lambda path: path.suffix)[:count]:
+            shard.unlink()
+
+
+def missing_shard(lab, ledger):
+    encode(lab, ledger)
+    with ledger.traffic():
+        lose_shards(lab, 1)
+        lab.follow("volume repair")
+        lab.end(ledger, shards=6)
+
+
+def lost_shards(lab, ledger):
+    """The backup has every file of the shards, so nothing is lost, and the later overwrites and deletes stay."""
+    encode(lab, ledger)
+    with ledger.traffic():
+        ledger.await_changes(40)
+        lose_shards(lab, 3)
+        lab.follow("volume decode -force", says="gives up whatever cannot be read of")
+        lab.follow("restore -damaged")
+        lab.end(ledger)
+
+
+def lost_thin_replicas(lab, ledger):
+    encode(lab, ledger)
+    start = len(ledger.acknowledged)
+    with ledger.traffic():
+        ledger.await_changes(40)
+        with lab.stopped(*lab.servers):
+            given_up = set(ledger.acknowledged[start:]) & files_of(ledger)
+            for path in {path for server in lab.servers for path in server.directory.glob("pics_1.*")} - set(lab.shards()):
+                path.unlink()
+        lab.follow("volume decode -force", says="bring back deleted files")
+        lab.wait("the shards", lambda: lab.follow("volume delete -yes -unlistedShards", says="deletes 6 shards"))
+        lab.end(ledger, given_up)
+
+
+def raised_rule(lab, ledger):
+    """The command for a rule's replication must not lower that of other volumes in the collection."""
+    lab.begin(ledger, "000")
+    lab.grow("pics", "-count=1", "-replication=002")
+    with ledger.traffic():
+        follow(lab, re.search(r"weed volume replication .*", lab.run("collection set -replication=001", "pics"))[0] + " " + lab.master_flag)
+        lab.end(ledger)
+    check([len(lab.members(volume)) for volume in (1, 2)] == [2, 3], "the volumes have other numbers of replicas")
+
+
+def vacuum_under_deletes(lab, ledger):
+    """Garbage that arises after its volume's turn is no failure."""
+    lab.start(1)
+    lab.grow("pics", "-count=30")
+    ledger.upload(200)
+    with ledger.traffic(60):
+        for _ in range(5):
+            lab.run("volume vacuum -garbageThreshold=0.0001")
+    ledger.check()
+
+
+if __name__ == "__main__":
+    run_scenarios("remedies", __doc__, [
+        table, server_down, too_few_servers, merged_after_restore, discarded_after_restore, given_up, many_lost_volumes, old_disk,
+        stale_replica, deleted_volume, damaged_file, lost_part, different_replicas, restarted_replica, unopenable_replica, dead_master,
+        reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, lost_thin_replicas, raised_rule, vacuum_under_deletes], Operator, Ledger)
