@@ -28,9 +28,10 @@ package struct UploadLimits: Sendable, Equatable {
     /// Returns whether a file may be stored with this `Content-Type`.
     package func allows(type: String) -> Bool {
         guard let types else { return true }
-        // A browser obeys the last of several types.
+        // A browser obeys the last of several types, but `codecs=vp8,opus` has no second one.
+        let hasSecondType = type.utf8.drop { $0 != UInt8(ascii: ",") }.contains(UInt8(ascii: "/"))
         let words = type.lowercased().prefix { $0 != ";" }.split(separator: " ")
-        guard !type.utf8.contains(UInt8(ascii: ",")), words.count == 1,
+        guard !hasSecondType, words.count == 1,
             Self.isPattern(String(words[0]))
         else { return false }
         let names = [String(words[0]), words[0].prefix { $0 != "/" } + "/*"]

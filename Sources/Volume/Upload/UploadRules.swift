@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import HTTPServer
 import Model
@@ -26,11 +27,17 @@ enum UploadRules {
     ///
     /// The client's type is used, unless it is missing or is `application/octet-stream` in a
     /// multipart form; then the file extension decides. A manifest (the list of a large file's
-    /// chunks) that is sent in a form gets no type.
+    /// chunks) that is sent in a form gets no type. A file of unknown type stays one if only that
+    /// meets the limits of its token.
     static func mime(_ headers: MultipartHeaders, name: String, head: UploadHead) -> String {
         let isRaw = head.form == .raw
         if head.isChunkManifest, !isRaw { return "" }
-        return mime(sent: headers.contentType, name: name, isRaw: isRaw)
+        let sent = headers.contentType
+        let type = mime(sent: sent, name: name, isRaw: isRaw)
+        guard let limits = head.limits, sent.isEmpty || sent == unknown, !limits.allows(type: type),
+            limits.allows(type: unknown)
+        else { return type }
+        return unknown
     }
 
     /// Like ``mime(_:name:head:)``, for a file that is not a manifest.
