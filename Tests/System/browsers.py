@@ -3,6 +3,7 @@
 
     tokens   a limited token admits one new file from outside the white list, and reads are cacheable but private
     proxies  the white list sees the client behind a trusted proxy
+    unlisted a white list that lacks the servers is named in the log, by `weed config` and by /submit
     outages  a server that is away means 503, and a full one 406
     photos   examples/photos in Chromium, over a connection that breaks
 
@@ -34,6 +35,7 @@ from local_cluster import Node, run_scenarios
 from skips import skip
 
 OUTSIDE, PROXY, WHITE_LIST = "127.0.0.9", "127.0.0.5", f"-whiteList={LOOPBACK}"
+UNKNOWN = "application/octet-stream"
 
 
 def status(port, method, path, body=None, source=OUTSIDE, **headers):
@@ -70,6 +72,9 @@ def tokens(lab, _):
             ("too large, without a length", 413, lambda url: put(url, b"b\r\n0123456789a\r\n0\r\n\r\n", Transfer_Encoding="chunked")),
             ("another type", 415, lambda url: put(url, Content_Type="text/html")),
             ("a second type", 415, lambda url: put(url, Content_Type="image/png;,text/html")),
+            ("a second type after a list", 415, lambda url: put(url, Content_Type="image/png;a=b,c, text/html")),
+            ("a list in a parameter", 201, lambda url: put(url, Content_Type="image/avif;codecs=av01,avis")),
+            ("an unknown type", 415, lambda url: put(url, Content_Type="application/octet-stream")),
             ("compressed", 415, lambda url: put(url, Content_Encoding="gzip")),
             ("stored headers", 401, lambda url: put(url, Seaweed_Content_Type="text/html")),
             ("a manifest", 401, lambda url: put(url + "&cm=true")),
@@ -79,6 +84,10 @@ def tokens(lab, _):
             ("an unlimited token", 401, lambda _: put(signed(lab, "/dir/assign"))),
         ]:
             check((got := attempt(signed(lab, limited))) == expected, f"{what}: {got}")
+        for name, declared, expected in [("a.xyz9", UNKNOWN, 201), ("a.zip", UNKNOWN, 201), ("a.xyz9", "", 201), ("a.xyz9", "text/html", 415)]:
+            form = f'--edge\r\nContent-Disposition: form-data; name="file"; filename="{name}"\r\nContent-Type: {declared}\r\n\r\ndata\r\n--edge--\r\n'
+            got = put(signed(lab, f"/dir/assign?types={UNKNOWN}"), form.encode(), Content_Type="multipart/form-data; boundary=edge")
+            check(got == expected, f"{name} as {declared!r} in a form: {got}")
         url = signed(lab, limited)
         got = [put(url), put(url, b"other"), status(server.port, "DELETE", url), status(server.port, "DELETE", url, source=LOOPBACK)]
         check(got == [201, 412, 401, 401], f"an upload, an overwrite and deletes: {got}")
@@ -136,6 +145,17 @@ def nginx(lab, _):
         check((got := status(port, "PUT", url, bytes(3 << 20))) == 201, f"a late upload: {got}")
         check(lab.request(port, url).body == bytes(3 << 20), "the file differs")
     check(status(port, "PUT", signed(lab, "/dir/assign"), b"x", X_Forwarded_For=LOOPBACK) == 401, "the proxy admits its clients")
+
+
+def unlisted(lab, _):
+    lab.start(0)
+    lab.join(server := lab.new_server(f"-whiteList={OUTSIDE}"))
+    answer = lab.request(lab.leader().port, "/submit", "POST", b"data", **{"Content-Type": "text/plain"})
+    check(f"access denied for {LOOPBACK}" in answer.json()["error"], f"/submit: {answer.body}")
+    advice = f"add {LOOPBACK} to -whiteList"
+    check(advice in server.log(100), "the server does not warn")
+    lab.offline("config", "volume", f"-ip={LOOPBACK}", f"-whiteList={OUTSIDE}", says=advice)
+    check(advice not in lab.offline("config", "volume", f"-ip={LOOPBACK}", WHITE_LIST), "a complete list has a warning")
 
 
 def outages(lab, _):
@@ -223,4 +243,4 @@ def photos(lab, _):
 
 if __name__ == "__main__":
     private_network.enter()
-    run_scenarios("browsers", __doc__, [tokens, proxies, nginx, outages, photos])
+    run_scenarios("browsers", __doc__, [tokens, proxies, unlisted, nginx, outages, photos])

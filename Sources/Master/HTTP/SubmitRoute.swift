@@ -183,7 +183,7 @@ extension MasterHandler {
     ) -> Reply {
         let upload = UploadResponse(response)
         guard (200..<300).contains(response.status) else {
-            let text = upload.error ?? "the volume server returned status \(response.status)"
+            let text = upload.error ?? "the volume server returned \(response.failure)"
             if response.status == 503 { return Refusal(503, text).reply(pretty: pretty) }
             return .error((400..<500).contains(response.status) ? 400 : 500, text, pretty: pretty)
         }
@@ -254,13 +254,17 @@ extension MasterHandler {
         }
         let outcome = UploadResponse(response)
         if let error = outcome.error { throw PeerError(.failed, error) }
-        // Some refusals have no body, such as that of a white list.
         guard (200..<300).contains(response.status) || response.status == 404 else {
-            let reason = response.head.header(AccessControl.refusalHeader).map { ": \($0)" } ?? ""
-            throw PeerError(
-                .failed, "volume server \(address) returned status \(response.status)\(reason)")
+            throw PeerError(.failed, "volume server \(address) returned \(response.failure)")
         }
         return outcome.size ?? 0
+    }
+}
+
+extension ClientResponse {
+    /// The status, and the reason of a refusal that has no body, such as that of a white list.
+    fileprivate var failure: String {
+        "status \(status)" + (head.header(AccessControl.refusalHeader).map { ": \($0)" } ?? "")
     }
 }
 

@@ -1,3 +1,4 @@
+internal import Platform
 public import Sockets
 
 /// The authorization rules of a master or volume server.
@@ -68,14 +69,25 @@ public struct AccessPolicy: Sendable {
     public func remedy(on server: String) -> String {
         hasWhiteList
             ? "add it to the \(server)'s -whiteList or guard.white_list"
-            : "start the \(server) with a -whiteList that includes it or with -insecure, or use "
-                + "a client certificate, which counts on an HTTP port only with "
+            : "start the \(server) with a -whiteList that includes it and all servers, even this one, or "
+                + "with -insecure, or use a client certificate, which counts on an HTTP port only with "
                 + "[https.\(server == "master" ? server : "volume")] and [https.client]"
     }
 
     /// Why a caller is refused, and the settings that would admit it.
     public func refusal(of caller: Caller, on server: String) -> String {
         "access denied for \(caller.address): \(remedy(on: server))"
+    }
+
+    /// The address of this server, if a white list leaves it out; that must name even its own machine.
+    ///
+    /// For a host name, any address of the machine may be the one that it connects from.
+    package var omittedOwnAddress: String? {
+        let addresses =
+            IPAddress(ownAddress) != nil
+            ? [ownAddress] : OwnAddresses.all.map(\.address) + ["127.0.0.1"]
+        return addresses.allSatisfy { whiteList.admits(IPAddress($0)) == false }
+            ? addresses[0] : nil
     }
 
     /// Returns whether `address` belongs to this machine.

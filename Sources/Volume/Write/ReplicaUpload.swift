@@ -1,3 +1,4 @@
+import Access
 import Bytes
 import FoundationEssentials
 package import HTTPClient
@@ -243,7 +244,10 @@ package struct ReplicaUpload: Sendable {
         struct Failure: Decodable { var error: String? }
         let data = Data(response.body.readableBytesView.prefix(4096))
         let text = (try? JSONDecoder().decode(Failure.self, from: data))?.error ?? ""
-        return text.isEmpty ? "HTTP status \(response.status)" : text
+        guard text.isEmpty else { return text }
+        // The refusal of a white list has no body.
+        let refusal = response.head.header(AccessControl.refusalHeader).map { ": \($0)" } ?? ""
+        return "HTTP status \(response.status)\(refusal)"
     }
 }
 

@@ -118,11 +118,16 @@ final class AccessSettings: Sendable {
         ["key", "keys", "token"].contains(where: name.hasSuffix)
     }
 
-    /// Returns warnings about settings that protect the server less than they appear to.
+    /// Returns warnings about settings that protect the server less than they appear to, or lock it out.
     func warnings(_ security: SecuritySettings) -> [String] {
         let policy = control.policy
         var lines =
             UnknownSettings(security).warnings + ignoredFiles(security) + Self.httpsGaps(security)
+        if let address = policy.omittedOwnAddress {
+            lines.append(
+                "the white list lacks this server's own address, so /submit, replication and local "
+                    + "commands can be refused: add \(address) to -whiteList on all servers")
+        }
         if policy.hasKeys, security["grpc.ca"] == nil {
             lines.append(
                 policy.isInsecure && !policy.hasWhiteList

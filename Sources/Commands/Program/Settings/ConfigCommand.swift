@@ -95,7 +95,8 @@ private struct ShownSettings: Runnable {
         }
         let security = try SecurityFile.monitor().current
         let tls = TLSConfiguration(security, for: task)
-        var warnings = try AccessSettings(task.process, ownAddress: "", security: security)
+        let address = AdvertisedAddress.bare(task.process.ip ?? task.process.bind ?? "")
+        var warnings = try AccessSettings(task.process, ownAddress: address, security: security)
             .warnings(security)
         warnings +=
             ServiceUser()?.warnings(about: [security.path].compactMap(\.self) + tls.files) ?? []
