@@ -38,8 +38,9 @@ struct WritePathChunkDeleter: ChunkDeleter {
         switch await path.submit(Mutation(.delete, chunk)) {
         case .success: return
         case .failure(.local(.noVolume)):
-            let place = path.forwarder.hasMaster ? "on no server" : "not on this server"
-            throw .chunk("chunk \(chunk): volume \(chunk.volume) is \(place)")
+            // A master has confirmed that the volume is gone, and the chunk with it.
+            if path.forwarder.hasMaster { return }
+            throw .chunk("chunk \(chunk): volume \(chunk.volume) is not on this server")
         case .failure(let error): throw .chunk("chunk \(chunk): \(error)")
         }
     }
