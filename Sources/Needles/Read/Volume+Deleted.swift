@@ -37,10 +37,7 @@ extension Volume {
                     isChunkManifest: needle.isChunkManifest,
                     deletedAt: appendTime == 0 ? nil : appendTime / 1_000_000_000))
         }
-        let next = entries.last.flatMap {
-            entries.count < limit || $0.key == .max ? nil : $0.key + 1
-        }
-        return (files, next)
+        return (files, entries.nextKey(afterPageOf: limit))
     }
 
     /// Returns the newest version of a file, even if the file was deleted.
@@ -76,9 +73,16 @@ extension Volume {
     }
 }
 
+extension [KeyedEntry] {
+    /// Returns the key at which the page after this one begins, or `nil` if this is the last.
+    func nextKey(afterPageOf limit: Int) -> NeedleKey? {
+        last.flatMap { count < limit || $0.key == .max ? nil : $0.key + 1 }
+    }
+}
+
 extension DataFile {
     /// Reads a needle's metadata and data length; returns `nil` if they do not match the entry.
-    fileprivate func outline(
+    func outline(
         _ key: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> (needle: StoredNeedle, size: UInt64)? {
         guard entry.size > Record.emptyFileSize else {

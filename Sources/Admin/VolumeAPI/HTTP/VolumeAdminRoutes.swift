@@ -21,6 +21,7 @@ enum FixedRoute: String, CaseIterable {
     case counters = "/stats/counter"
     case tls = "/stats/tls"
     case batchDelete = "/delete"
+    case live = "/live"
     case deleted = "/deleted"
     case undelete = "/undelete"
     case confirmClock = "/clock/confirm"
@@ -34,7 +35,7 @@ enum FixedRoute: String, CaseIterable {
         // batch deletes.
         case .batchDelete: .write
         case .undelete: .write
-        case .deleted, .confirmClock: .admin
+        case .live, .deleted, .confirmClock: .admin
         }
     }
 }
@@ -73,6 +74,7 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         case .counters: statistics(request, exchange, "Counters") { self.counts(&$0) }
         case .tls: statistics(request, exchange, "TLS") { TLSStatus().write(to: &$0) }
         case .batchDelete: service.writeHandler.batchDelete(request, exchange)
+        case .live: LiveFilesRoute(service: service).list(request, exchange)
         case .deleted: UndeleteRoutes(service: service).listDeleted(request, exchange)
         case .undelete: UndeleteRoutes(service: service).undelete(request, exchange)
         case .confirmClock: ClockRoute(service: service).confirm(request, exchange)

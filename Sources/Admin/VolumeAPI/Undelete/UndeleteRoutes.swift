@@ -39,7 +39,7 @@ struct UndeleteRoutes {
         // so its search is recognized by `local=true&chunks=false`.
         undelete.checksWrites =
             query["check"].map { $0 == "true" } ?? (!undelete.isLocal || undelete.restoresChunks)
-        respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in
+        service.respondLater(request, exchange) { [undelete] json throws(Undelete.Failure) in
             let outcome = try await undelete.run()
             json.object {
                 $0.field("fid", id.description)
@@ -67,7 +67,7 @@ struct UndeleteRoutes {
                 error: service.writePath.forwarder.absence(of: id).description)
         }
         let since = within == 0 ? 0 : WallClock.seconds - min(within, WallClock.seconds)
-        respondLater(request, exchange) { [self] json throws(Undelete.Failure) in
+        service.respondLater(request, exchange) { [self] json throws(Undelete.Failure) in
             let page: (files: [DeletedFile], next: NeedleKey?)
             do {
                 // The index has deletion times only after its fingerprints (per-file hashes) have
@@ -94,8 +94,11 @@ struct UndeleteRoutes {
             }
         }
     }
+}
 
-    private func respondLater(
+extension VolumeService {
+    /// Responds with the JSON that `body` writes on another thread, or with its failure.
+    func respondLater(
         _ request: HTTPRequest, _ exchange: Exchange,
         _ body: @escaping @Sendable (inout JSONWriter) async throws(Undelete.Failure) -> Void
     ) {
@@ -103,10 +106,10 @@ struct UndeleteRoutes {
             var json = JSONWriter(pretty: request.wantsPretty)
             do throws(Undelete.Failure) {
                 try await body(&json)
-                exchange.hop { [json] in service.respond(exchange, to: request, 200, json: json) }
+                exchange.hop { [json] in self.respond(exchange, to: request, 200, json: json) }
             } catch {
                 exchange.hop {
-                    service.respond(
+                    self.respond(
                         exchange, to: request, HTTPStatus(error.status), error: error.text,
                         retryAfter: error.status == 503 ? 1 : nil)
                 }

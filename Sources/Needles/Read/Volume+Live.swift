@@ -1,0 +1,63 @@
+package import Model
+internal import Synchronization
+
+/// The live files in a range of a volume's keys, as far as their metadata describes them.
+package struct LivePage: Sendable, Equatable {
+    package struct File: Sendable, Equatable {
+        package let id: FileID
+        package let isChunkManifest: Bool
+        /// Whether the file's data is known to be damaged.
+        package let isDamaged: Bool
+    }
+
+    package var files: [File] = []
+    /// Whether damage may hide a file, or what kind of file it is.
+    package var isIncomplete = false
+    /// The key at which to continue, or `nil` at the end.
+    package var next: NeedleKey?
+}
+
+extension Volume {
+    /// Scans up to `limit` index entries, starting at key `first`, and returns the live files.
+    ///
+    /// Blocks, but reads only metadata, and nothing from shards or objects.
+    package func liveFiles(from first: NeedleKey, limit: Int) throws(NeedleError) -> LivePage {
+        let (generation, entries) = try repairingIndex { () throws(NeedleError) in
+            try page(first...NeedleKey.max, limit: limit, withSummaries: false)
+        }
+        let damage = state.withLock { $0.damage }
+        let now = wallSeconds
+        var found = LivePage(isIncomplete: isIncomplete || lostBytes > 0 || hasDoubtfulKeys)
+        for (key, entry) in entries where !entry.isDeleted {
+            let isDamaged = damage[key] != nil
+            guard let file = try generation.data.describe(key, entry, isDamaged: isDamaged, at: now)
+            else {
+                found.isIncomplete = true
+                continue
+            }
+            guard !file.isExpired else { continue }
+            found.files.append(
+                LivePage.File(
+                    id: FileID(volume: id, key: key, cookie: file.cookie),
+                    isChunkManifest: file.isChunkManifest, isDamaged: isDamaged))
+        }
+        found.next = entries.nextKey(afterPageOf: limit)
+        return found
+    }
+}
+
+extension DataFile {
+    /// Reads what a record's metadata says about its file; returns `nil` if that is damaged.
+    fileprivate func describe(
+        _ key: NeedleKey, _ entry: IndexEntry, isDamaged: Bool, at second: UInt64
+    ) throws(NeedleError) -> (cookie: UInt32, isChunkManifest: Bool, isExpired: Bool)? {
+        if let row = baseRow(key, entry) {
+            guard let cookie = row.knownCookie else { return nil }
+            return (cookie, row.isChunkManifest, row.isExpired(at: second))
+        }
+        // Only the metadata CRC shows that the damage has spared the flags.
+        if isDamaged, try verifiedFrame(of: key, entry)?.isEnvelope != false { return nil }
+        guard let needle = try outline(key, entry)?.needle else { return nil }
+        return (needle.cookie, needle.isChunkManifest, needle.isExpired(at: second))
+    }
+}
