@@ -5,6 +5,7 @@
     stored     the cluster in Tests/Fixtures/tier opens whole
 noted      a stored index still reports its changed object
     changed    the store changes a byte of a small and of a large file
+    chunked    verify checks chunks without downloading them, and a second upload passes a store that refuses reads
     rescue     all replicas are lost
     dead_disk  a member's disk dies; needs root
     full       a rule frees disks that take no more uploads; needs root
@@ -176,6 +177,33 @@ def changed(lab, files):
         lab.s3(key, intact)
         section.run(), section.wait(says="is healthy")
     files.read_all()
+
+
+def chunked(lab, files):
+    a, metrics = lab.a, lab.free_port()
+    lab.start_gateway(), a.start(0)
+    a.join(server := a.new_server(f"-metricsPort={metrics}"))
+    (volume,) = a.grow("pics", "-count=1")
+    (a.base / "tree").mkdir()
+    (a.base / "tree/old.mp4").write_bytes(files.random.randbytes(20 << 20))
+    again = "upload -collection=pics -dir=tree -list=list.tsv -patience=1"
+    a.run(again)
+    chunk = next(row["fid"] for row in json.loads(a.run("volume files -o=json", volume)) if row["isChunk"])
+    a.run("volume tier", volume)
+
+    os.environ["WEED_TIER_SECRET_KEY"] = SECRET + "0"
+    a.stop(server), a.join(server)
+    (a.base / "tree/young").write_text("young")
+    check("uploaded 1 file " in a.run(again, code=1, says="could not be checked"), "not just the new file was stored")
+    os.environ["WEED_TIER_SECRET_KEY"] = SECRET
+    a.stop(server), a.join(server), a.settle(0)
+
+    a.run("volume verify -all", says="no damage found")
+    downloaded = re.search(rb"\nweed_tier_downloaded_bytes_total (.*)", lab.request(metrics, "/metrics").body)[1]
+    check(float(downloaded) < 4 << 20, f"verify has downloaded {downloaded} bytes")
+    a.run("delete", chunk)
+    a.run("volume verify -all", code=1, says=f"its chunk {chunk} is missing")
+    a.run(again, says="old.mp4 was stored again")
 
 
 def outage(lab, files):
@@ -353,7 +381,7 @@ def garage(lab, files):
 
 if __name__ == "__main__":
     if PEER.exists():
-        run_scenarios("tier", __doc__, [manual, stored, noted, changed, outage, other_bucket, rescue, dead_disk, full, mirror, small_standby, tools, garage], Lab,
+        run_scenarios("tier", __doc__, [manual, stored, noted, changed, chunked, outage, other_bucket, rescue, dead_disk, full, mirror, small_standby, tools, garage], Lab,
                       lambda lab, generator: Files(lab.a, generator))
     else:
         skip("tier", "the store is SeaweedFS (tools/dev/go-original)")

@@ -4,6 +4,8 @@
     names    odd names, modes and times with TLS and tokens; changed files; stat and cat
     changes  a file changes while its upload waits for a master
     lists    lists as editors and spreadsheets save them, and lists that lead outside
+    patterns -include and -exclude choose the files that `git check-ignore` does
+    copies   moved trees, sparse files, and links between directories
     signals  an interrupted upload from a pipe leaves no chunk
     kills    commands and servers are killed at random; TREE_FILES says how many files of /usr take part
 
@@ -16,6 +18,7 @@ import io
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -129,6 +132,83 @@ def lists(lab, random):
         check(not (lab.base / "outside").exists(), f"{path} was written")
 
 
+def chosen(lab, *flags):
+    """Returns the paths that an upload of the tree would store."""
+    steps = json.loads(re.sub(r"(?m)^weed: .*", "", lab.run("upload -dryRun -dir=tree", *flags)))
+    return {step["subject"].removeprefix("tree/") for step in steps}
+
+
+def patterns(lab, random):
+    lab.start(1)
+    leaves = ["a.jpg", "b.png", ".env", "c", "x y", "!a", "[a]"]
+    paths = {"/".join([*parents, leaf]) for depth in range(4) for parents in itertools.product(["a", "b", "d.jpg"], repeat=depth) for leaf in leaves}
+    paths.add("c1/c/a")
+    for path in paths:
+        (lab.base / "tree" / path).parent.mkdir(parents=True, exist_ok=True)
+        (lab.base / "tree" / path).touch()
+    git = ["git", f"--git-dir={lab.base}/git", "-c", "core.excludesFile=/dev/null"]
+    subprocess.run([*git, "init", "-q"], cwd=lab.base, check=True)
+    (lab.base / "git/info").mkdir(exist_ok=True)
+    parts = ["a", "a", "b", "c", "*", "**", "**", "*.jpg", "?", "[ab]", "[!a]*", ".*", "x y", "\\!a", "\\[a]", "[a-c].???"]
+
+    def pattern():
+        return random.choice(["", "", "!"]) + random.choice(["", "", "/"]) + "/".join(random.choices(parts, k=random.randint(1, 3))) + random.choice(["", "", "/"])
+
+    known = [[".env", "c"], ["a/"], ["a/b"], ["a/b/*"], ["/c"], ["c/"], ["a/**"], ["a/**/c"], ["*", "!*/", "!*.jpg"], ["a", "!a/c"]]
+    for texts in known + [[pattern() for _ in range(random.randint(1, 4))] for _ in range(int(os.environ.get("PATTERN_LISTS", 15)))]:
+        (lab.base / "git/info/exclude").write_text("\n".join(texts) + "\n")
+        done = subprocess.run([*git, "--work-tree=.", "check-ignore", "-z", "--stdin"], cwd=lab.base / "tree", input="\0".join(paths), text=True, capture_output=True)
+        check(done.returncode in (0, 1), f"git: {done.stderr}")
+        ignored = set(done.stdout.split("\0")[:-1])
+        for flag, expected in ("exclude", paths - ignored), ("include", ignored):
+            difference = chosen(lab, *(f"-{flag}={text}" for text in texts)) ^ expected
+            check(not difference, f"-{flag} with {texts} differs from git in {sorted(difference)[:5]}")
+
+    (lab.base / "options.toml").write_text('include = ["/c", "./.env"]\n')
+    check(chosen(lab, "-options=options.toml") == {"c", ".env"}, "a list in an options file")
+    check(chosen(lab, "-include=/*.*", "-exclude=*.jpg") == {"b.png", ".env"}, "both flags")
+    lab.run("upload -dryRun -dir=tree -exclude=tree/a", says="matches nothing")
+    lab.run("upload -dryRun -dir=tree -exclude=a,b", says="repeat the flag")
+    lab.run("upload -dir=tree -exclude=../a", code=2, says="can match nothing")
+    check(stored_files(lab) == 0, "a refused upload has stored files")
+
+
+def copies(lab, random):
+    lab.start(1)
+    make_tree(lab, random)
+    for name, pieces in {"hole": [], "holes": [0, 4095, 3_000_001], "holes-then-data": [5_999_990]}.items():
+        with open(lab.base / "tree" / name, "wb") as file:
+            file.truncate(6_000_000)
+            for offset in pieces:
+                os.pwrite(file.fileno(), b"ten bytes.", offset)
+    lab.run("upload", *UPLOAD)
+    lab.run("download", "-list=list.tsv", "-dir=copy")
+    compare(lab, "copy")
+    for path in (lab.base / "copy").glob("hole*"):
+        check(path.stat().st_blocks * 512 < 1_000_000, f"{path.name} has lost its holes")
+
+    text = (lab.base / "list.tsv").read_text()
+    for path in (lab.base / "copy").rglob("*"):
+        os.utime(path, (0, path.stat().st_mtime_ns // 10**9))
+    lab.run("upload", "-dir=copy", "-list=list.tsv", says="uploaded 0 files")
+    check((lab.base / "list.tsv").read_text() == text, "the list has lost its exact times")
+    os.utime(path := lab.base / "tree/plain", ns=(0, path.stat().st_mtime_ns ^ 1 << 10))
+    lab.run("upload", *UPLOAD, says="uploaded 1 file")
+
+    # Each package links to all later ones, which makes 2**8 paths, inside the tree and outside it.
+    for number, later in itertools.combinations(range(9), 2):
+        (package := lab.base / f"packages/{number}").mkdir(parents=True, exist_ok=True)
+        (package / "file").touch()
+        (package / f"to{later}").symlink_to(f"../{later}")
+    (lab.base / "packages/8").mkdir()
+    (lab.base / "packages/8/file").touch()
+    (lab.base / "outer").mkdir()
+    (lab.base / "outer/link").symlink_to("../packages/0")
+    for directory, count in ("packages", 9 + 36), ("outer", 1 + 36):
+        lab.run("upload", f"-dir={directory}", f"-list={directory}.tsv", code=1, says=f"uploaded {count} files")
+    check("\t./0/to1/file\t" in (lab.base / "packages.tsv").read_text(), "a link is not followed at its own place")
+
+
 def signals(lab, random):
     lab.start(1)
     (lab.base / "small").write_text("small")
@@ -186,4 +266,4 @@ def kills(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("trees", __doc__, [names, changes, lists, signals, kills])
+    run_scenarios("trees", __doc__, [names, changes, lists, patterns, copies, signals, kills])

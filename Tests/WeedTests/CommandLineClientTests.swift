@@ -67,7 +67,7 @@ struct CommandLineClientTests {
         #expect(unsafe symlink("b", root.file("blink")) == 0)
         #expect(unsafe symlink("..", root.file("a/deep/up")) == 0)
         func names(_ pattern: String) throws -> [String] {
-            try FileTree(root.path, pattern: pattern).map { entry in
+            try FileTree(root.path, included: PathPatterns([pattern])).map { entry in
                 switch entry {
                 case .file(let path), .directory(let path):
                     String(path.dropFirst(root.path.count + 1))
@@ -83,8 +83,8 @@ struct CommandLineClientTests {
         #expect(try names("*.pdf") == [loop, "a/x.pdf"])
         #expect(try names("[ac].txt") == [loop, "a.txt", "c.txt"])
         #expect(
-            try FileTree(root.file("c.txt"), pattern: "").map { $0 } == [.file(root.file("c.txt"))])
-        #expect(throws: ClusterError.self) { try FileTree(root.file("nothing"), pattern: "") }
+            try FileTree(root.file("c.txt")).map { $0 } == [.file(root.file("c.txt"))])
+        #expect(throws: ClusterError.self) { try FileTree(root.file("nothing")) }
         #expect(throws: ClusterError.self) { try SourceFile(root.file("a")) }
         #expect(unsafe mkfifo(root.file("pipe"), 0o644) == 0)
         #expect(throws: ClusterError.self) { try SourceFile(root.file("pipe")) }
@@ -97,7 +97,7 @@ struct CommandLineClientTests {
         let file = try TargetFile(in: root.path)
         try file.finish(as: name)
         #expect(try PosixDisk().list(root.path) == [name])
-        let found = try FileTree(root.path, pattern: "caf?").map { $0 }
+        let found = try FileTree(root.path, included: PathPatterns(["caf?"])).map { $0 }
         #expect(found == [.file(root.file(name))])
         #expect(try SourceFile(root.file(name)).name == name)
         // a plain call knows nothing of the characters that stand for bytes

@@ -20,11 +20,16 @@ extension VolumeAdmin {
                 Prints one tab-separated line per file: id, size in bytes and name. The server \
                 reads the whole volume from its disk; file contents are not transferred. To save \
                 the files, use `weed export`.
+
+                The chunks of a large file are files too, and deleting one destroys that file. \
+                -skipChunks leaves them out, and -o json marks them. Both first search the metadata \
+                of all volumes, because any file can list a chunk.
                 """, Files.init)
 
         let admin: AdminFlags
         let node: PeerAddress?
         let isDeleted: Bool
+        let skipsChunks: Bool
         let within: String?
         let selection: ClusterVolumes
 
@@ -33,6 +38,8 @@ extension VolumeAdmin {
             node = flags.node("node", "Read the replica on this volume server (host:port).")
             isDeleted = flags.isOn(
                 "deleted", "List the deleted files that `weed undelete` can restore.")
+            skipsChunks = flags.isOn(
+                "skipChunks", "Leave out chunks, and show chunked files with their whole size.")
             within = flags.optional(
                 "within", "With -deleted, only files deleted within this time: 30m, 2h or 7d.")
             selection = ClusterVolumes(flags)
@@ -41,6 +48,9 @@ extension VolumeAdmin {
         func check() throws {
             try selection.check()
             _ = try withinSeconds()
+            guard !(skipsChunks && isDeleted) else {
+                throw UsageError("-skipChunks cannot be combined with -deleted")
+            }
         }
 
         /// Returns `-within` in seconds, or 0 if it is not given.
@@ -68,7 +78,9 @@ extension VolumeAdmin {
                     output.add((count == 0 ? "[" : ",") + json)
                     count += 1
                 }
-                for volume in try await cluster.volumes(named: ids) {
+                let volumes = try await cluster.volumes(named: ids)
+                let chunks = try await findChunks(in: volumes, cluster)
+                for volume in volumes {
                     guard let node = try volume.replicas(on: node).first?.node else { continue }
                     if isDeleted {
                         try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
@@ -81,9 +93,14 @@ extension VolumeAdmin {
                             }
                         }
                     } else {
-                        try await cluster.files(of: volume.id, on: node) {
-                            if format == .json { return addJSON(Files.json($0)) }
-                            Files.addLine($0, to: &output)
+                        try await cluster.files(of: volume.id, on: node) { file in
+                            var file = file
+                            if skipsChunks {
+                                guard chunks?.owners[file.id] == nil else { return }
+                                if let size = chunks?.sizes[file.id] { file.dataSize = size }
+                            }
+                            if format == .json { return addJSON(Files.json(file, chunks)) }
+                            Files.addLine(file, to: &output)
                         }
                     }
                 }
@@ -97,30 +114,52 @@ extension VolumeAdmin {
             }
         }
 
-        private static func id(_ file: VolumeServerPb_ReadAllNeedlesResponse) -> String {
-            FileID(volume: file.volumeID, key: file.needleID, cookie: file.cookie).description
+        /// Maps the chunks if the output needs that; `-skipChunks` fails unless all are known.
+        private func findChunks(in volumes: [ListedVolume], _ cluster: AdminSession)
+            async throws(CommandFailure) -> ChunkMap?
+        {
+            guard skipsChunks || admin.format == .json && !isDeleted else { return nil }
+            let chunks = await ChunkMap.find(for: Set(volumes.map(\.id)), cluster)
+            guard let gap = chunks.gap else { return chunks }
+            let problem = "cannot tell all chunks from files: \(gap)"
+            guard !skipsChunks else { throw CommandFailure(problem) }
+            TerminalConsole.terminal.notice(problem)
+            return chunks
         }
 
         private static func addLine(
             _ file: VolumeServerPb_ReadAllNeedlesResponse, to output: inout LineBuffer
         ) {
-            output.add(id(file), endingWith: "\t")
+            output.add(file.id.description, endingWith: "\t")
             output.add(String(file.fileSize), endingWith: "\t")
             output.add(Terminal.line(String(decoding: file.name, as: UTF8.self)))
         }
 
-        private static func json(_ file: VolumeServerPb_ReadAllNeedlesResponse) -> String {
+        private static func json(_ file: VolumeServerPb_ReadAllNeedlesResponse, _ chunks: ChunkMap?)
+            -> String
+        {
             var json = JSONWriter()
             json.object {
-                $0.field("fid", id(file))
+                $0.field("fid", file.id.description)
                 $0.field("size", file.fileSize)
                 $0.field("name", String(decoding: file.name, as: UTF8.self))
                 $0.field("mime", String(decoding: file.mime, as: UTF8.self))
                 $0.field("modified", file.lastModified)
+                if chunks?.sizes[file.id] != nil { $0.field("isChunked", true) }
+                if let owner = chunks?.owners[file.id] {
+                    $0.field("isChunk", true)
+                    $0.field("chunkOf", owner.description)
+                } else if let chunks, chunks.gap == nil {
+                    $0.field("isChunk", false)
+                }
             }
             return json.text
         }
     }
+}
+
+extension VolumeServerPb_ReadAllNeedlesResponse {
+    fileprivate var id: FileID { FileID(volume: volumeID, key: needleID, cookie: cookie) }
 }
 
 extension AdminSession {

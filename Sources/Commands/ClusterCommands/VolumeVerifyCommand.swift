@@ -20,6 +20,9 @@ extension VolumeAdmin {
                 file is read from another replica, and the masters repair it from there. Missing \
                 and damaged shards are listed in the same way, and rebuilt from the others. Of a \
                 tiered volume, the objects are listed but not downloaded.
+
+                Without -node, it also lists the chunked files of these volumes that lack a chunk, \
+                or have a damaged one, in any volume.
                 """, Verify.init)
 
         let admin: AdminFlags
@@ -41,7 +44,7 @@ extension VolumeAdmin {
             }
         }
 
-        /// The result of verifying one replica or shard.
+        /// The result of verifying one replica, shard or chunked file.
         struct Finding: Sendable {
             var volume: VolumeID
             /// Empty for a shard that no connected server has.
@@ -53,8 +56,13 @@ extension VolumeAdmin {
 
             /// Whether this is about the objects of a tiered volume.
             var isOfObjects = false
+            /// The chunked file that this is about, if any.
+            var fid: String?
 
-            var noun: String { shard != nil ? "shard" : isOfObjects ? "tiered volume" : "replica" }
+            var noun: String {
+                if fid != nil { return "chunked file" }
+                return shard != nil ? "shard" : isOfObjects ? "tiered volume" : "replica"
+            }
         }
 
         func run() throws {
@@ -98,6 +106,12 @@ extension VolumeAdmin {
                     showsProblems: format == .text
                 ).verify(work)
                 progress.end()
+                var uncheckedChunks: String?
+                if node == nil {
+                    let chunked = try await verifyChunks(of: volumes, access: access, cluster)
+                    findings += chunked.findings
+                    uncheckedChunks = chunked.unchecked
+                }
                 // A replica that was never created has no finding. Nor have missing and diverged ones
                 // if the leader has no catalog, so report them in a single message.
                 let short = volumes.first {
@@ -105,9 +119,28 @@ extension VolumeAdmin {
                 }
                 let absence = short.map { "volume \($0.id): \($0.absence ?? "")" }
                 let unchecked = node == nil ? inventory.gap ?? absence ?? inventory.divergence : nil
-                return (findings, unchecked ?? Verify.uncheckedShards(in: inventory, on: node))
+                return (
+                    findings,
+                    unchecked ?? Verify.uncheckedShards(in: inventory, on: node) ?? uncheckedChunks
+                )
             }
             try report(findings, unchecked: unchecked)
+        }
+
+        /// Returns the chunked files that cannot be read, and why others may be, too.
+        private func verifyChunks(
+            of volumes: [ListedVolume], access: CatalogAccess, _ cluster: AdminSession
+        ) async throws(CommandFailure) -> (findings: [Finding], unchecked: String?) {
+            let (findings, gaps) = try await ChunkVerifier(cluster, access: access).verify(volumes)
+            for problem in findings.flatMap(\.problems) where admin.format == .text {
+                Terminal.out(Terminal.line(problem))
+            }
+            // An upgrade must not make a scheduled verification fail.
+            if let gap = gaps.first(where: \.isUnsupported) {
+                TerminalConsole.terminal.notice(
+                    "not all chunked files were checked: \(gap.description)")
+            }
+            return (findings, gaps.first { !$0.isUnsupported }?.description)
         }
 
         /// Returns why some shards cannot be verified, or `nil` if all can.
@@ -227,6 +260,7 @@ extension VolumeAdmin {
                             $0.field("volume", finding.volume)
                             $0.field("node", finding.node)
                             if let shard = finding.shard { $0.field("shard", shard) }
+                            if let fid = finding.fid { $0.field("fid", fid) }
                             $0.field("files", finding.files)
                             $0.array("problems") {
                                 for problem in finding.problems { $0.value(problem) }
@@ -240,13 +274,17 @@ extension VolumeAdmin {
             let withShards = shards == 0 ? "" : " and \(Quantity.count(shards, "shard"))"
             guard broken.isEmpty else {
                 func count(_ findings: [Finding]) -> Int {
-                    Set(findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1)" }).count
+                    Set(
+                        findings.map { "\($0.volume) \($0.node) \($0.shard ?? -1) \($0.fid ?? "")" }
+                    ).count
                 }
-                let parts = ["replica", "shard", "tiered volume"].compactMap { noun -> String? in
+                let parts = ["replica", "shard", "tiered volume", "chunked file"].compactMap {
+                    noun -> String? in
                     let all = findings.filter { $0.noun == noun }
                     let failed = count(all.filter { !$0.problems.isEmpty })
                     guard failed > 0 else { return nil }
-                    // Intact objects have no finding, so there is no total for them.
+                    // Intact objects and files have no finding, so there is no total for them.
+                    guard all[0].fid == nil else { return Quantity.count(failed, noun) }
                     return all[0].isOfObjects
                         ? "the objects of \(Quantity.count(failed, noun))"
                         : "\(failed) of \(Quantity.count(count(all), noun))"

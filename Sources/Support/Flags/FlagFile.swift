@@ -56,8 +56,10 @@ struct FlagFile {
                 throw UsageError("\(place) is already set on line \(first.line)")
             }
             let text = try FlagFile.argument(entry.value, place)
+            let isList = if case .list = entry.value { true } else { false }
             values[entry.name.lowercased()] = Value(
-                name: entry.name, written: WrittenValue(exactly: text), line: entry.line)
+                name: entry.name, written: WrittenValue(exactly: text, isList: isList),
+                line: entry.line)
         }
     }
 

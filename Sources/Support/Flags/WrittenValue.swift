@@ -8,11 +8,14 @@ struct WrittenValue {
     private(set) var problem: String?
     /// A warning, if the value is ambiguous.
     private(set) var warning: String?
+    /// The elements, if ``text`` was joined from a TOML list.
+    private(set) var items: [String]?
 
     /// Takes `text` as it is, without removing quotes or comments.
-    init(exactly text: String) {
+    init(exactly text: String, isList: Bool = false) {
         self.text = text
         literal = text
+        if isList { items = text.split(separator: ",").map(String.init) }
         checkEncoding()
     }
 

@@ -69,10 +69,10 @@ package final class Downloader: Sendable {
             fid, into: TargetFile(stream: stream, named: path, progress: progress))
     }
 
-    /// Returns the path under which ``fetch(_:)`` would save a file.
+    /// Returns the path under which ``fetch(_:)`` would save a file, if it is stored.
     package func path(for fid: String) async throws(ClusterError) -> String {
-        let response = try await cluster.head(fid)
-        return "\(directory)/\(claim(response.head, fid))"
+        let head = try await FileChecker(cluster).check(fid)
+        return "\(directory)/\(claim(head, fid))"
     }
 
     /// Fetches one file into an anonymous temporary file.

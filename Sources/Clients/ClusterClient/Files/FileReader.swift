@@ -4,6 +4,24 @@ internal import Synchronization
 
 /// Reads files from whichever replica answers, through restarts and broken connections.
 final class FileReader: Sendable {
+    /// What is read of a file.
+    private enum Part {
+        case head
+        /// The stored list of a chunked file's chunks.
+        case manifest
+        case content(TargetFile)
+
+        var target: TargetFile? { if case .content(let file) = self { file } else { nil } }
+
+        func request(for fid: String, at url: String) -> ClusterRequest {
+            switch self {
+            case .head: ClusterRequest(url, "/\(fid)", method: "HEAD")
+            case .manifest: ClusterRequest(url, "/\(fid)?cm=false")
+            case .content: ClusterRequest(url, "/\(fid)")
+            }
+        }
+    }
+
     private static let volumeLimit = 16_384
 
     private let cluster: ClusterClient
@@ -13,15 +31,19 @@ final class FileReader: Sendable {
     init(_ cluster: ClusterClient) { self.cluster = cluster }
 
     func head(_ fid: String) async throws(ClusterError) -> ClusterClient.Response {
-        try await read(fid, "checking \(fid)", into: nil)
+        try await read(fid, "checking \(fid)", .head)
+    }
+
+    func manifest(_ fid: String) async throws(ClusterError) -> ClusterClient.Response {
+        try await read(fid, "reading the manifest \(fid)", .manifest)
     }
 
     /// Writes the whole file to `file`, and returns the headers of the last response.
     func download(_ fid: String, into file: TargetFile) async throws(ClusterError) -> ResponseHead {
-        try await read(fid, "downloading \(fid)", into: file).head
+        try await read(fid, "downloading \(fid)", .content(file)).head
     }
 
-    private func read(_ fid: String, _ what: String, into file: TargetFile?)
+    private func read(_ fid: String, _ what: String, _ part: Part)
         async throws(ClusterError) -> ClusterClient.Response
     {
         guard let volume = (try? FileID(fid))?.volume else { throw .badFileID(fid) }
@@ -30,11 +52,13 @@ final class FileReader: Sendable {
         while true {
             let locations = if let cached { cached } else { try await locate(fid, in: volume) }
             do throws(ClusterError) {
-                return try await read(fid, what, at: locations, into: file)
+                return try await read(fid, what, at: locations, part)
             } catch {
                 if case .local = error { throw error }
+                // A server that has gone must not be tried again for each further file.
+                if error.isPassing { known.withLock { $0[volume] = nil } }
                 guard cached.take() == nil else { continue }
-                let length = file?.length ?? 0
+                let length = part.target?.length ?? 0
                 if length > furthest { wait.restart() }
                 furthest = max(furthest, length)
                 guard error.isPassing else { throw error }
@@ -55,13 +79,14 @@ final class FileReader: Sendable {
 
     /// Tries each replica once; a passing failure outweighs the others, since that replica may have the file.
     private func read(
-        _ fid: String, _ what: String, at locations: Locations, into file: TargetFile?
+        _ fid: String, _ what: String, at locations: Locations, _ part: Part
     )
         async throws(ClusterError) -> ClusterClient.Response
     {
         var failures: [ClusterError] = []
+        let file = part.target
         for url in locations.urls {
-            var request = ClusterRequest(url, "/\(fid)", method: file == nil ? "HEAD" : "GET")
+            var request = part.request(for: fid, at: url)
             request.authorize(locations.token)
             request.headers = file?.continuation ?? []
             do throws(ClusterError) {

@@ -81,9 +81,11 @@ package final class TargetFile: Sendable {
 
     /// Appends bytes; blocks on the disk.
     package func append(_ piece: ByteBuffer) throws(ClusterError) {
-        if let code = Descriptor.writeAll(piece.readableBytesSpan, to: descriptor) {
-            throw .local(directory, code: code)
-        }
+        let failure =
+            file == nil
+            ? Descriptor.writeAll(piece.readableBytesSpan, to: descriptor)
+            : SparseWriter.append(piece.readableBytesSpan, to: descriptor, length: length)
+        if let failure { throw .local(directory, code: failure) }
         state.withLock { $0.length += UInt64(piece.readableBytes) }
         progress?.advance(UInt64(piece.readableBytes))
     }

@@ -13,8 +13,10 @@ package struct UploadResult: Sendable, Equatable {
     package var error: String?
     /// The path relative to the uploaded directory.
     package var path: String?
-    /// The id that a list had for the file before it changed.
+    /// The id that a list had for the file before it changed or was damaged.
     package var earlierFid: String?
+    /// Why the copy that a list had could not be read, if the file is stored again for that reason.
+    package var loss: String?
     var failure: ClusterError?
 
     package init(
@@ -38,6 +40,7 @@ package struct UploadResult: Sendable, Equatable {
                     if let error = result.error { $0.field("error", error) }
                     if let path = result.path { $0.field("path", path) }
                     if let earlier = result.earlierFid { $0.field("earlierFid", earlier) }
+                    if let loss = result.loss { $0.field("loss", loss) }
                 }
             }
         }

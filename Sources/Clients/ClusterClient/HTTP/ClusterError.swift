@@ -11,6 +11,8 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     case refused(what: String, address: String, status: Int, text: String)
     /// A server's response was invalid.
     case malformed(what: String, address: String, why: String)
+    /// A chunked file exists, but its content cannot be assembled.
+    case incomplete(fid: String, why: String)
     /// A local file could not be read or written.
     case local(path: String, why: String)
     /// The text is not a valid file id.
@@ -30,6 +32,7 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
             "\(what): \(address) returned status \(status)" + (text.isEmpty ? "" : ": \(text)")
         case .malformed(let what, let address, let why):
             "\(what): invalid response from \(address): \(why); check the address"
+        case .incomplete(let fid, let why): "\(fid) cannot be read: \(why)"
         case .local(let path, let why): "\(path): \(why)"
         case .badFileID(let text):
             "\(String(text.prefix(64)).debugDescription) is not a file id, such as 3,01637037d6"
@@ -53,7 +56,14 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 
     /// The status with which a server has refused the request, if it has.
-    var status: Int? { if case .refused(_, _, let status, _) = self { status } else { nil } }
+    package var status: Int? {
+        if case .refused(_, _, let status, _) = self { status } else { nil }
+    }
+
+    /// Whether a read that failed with this error has found the file missing or damaged.
+    package var provesLoss: Bool {
+        if case .incomplete = self { true } else { status == 404 || status == 500 }
+    }
 
     /// Whether a change that failed with this error may have been made.
     var mayHaveEffect: Bool {
@@ -77,7 +87,7 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
         switch self {
         case .noMaster, .unreachable: true
         case .refused(_, _, let status, _): status >= 500 || status == 429
-        case .malformed, .local, .badFileID, .interrupted: false
+        case .malformed, .incomplete, .local, .badFileID, .interrupted: false
         }
     }
 

@@ -16,18 +16,28 @@ package final class Patience: Sendable {
 
     private let seconds: Int
     private let state: Mutex<State>
+    /// The patience of the whole command, if this is for a part of its requests.
+    private let parent: Patience?
 
     /// With `waitsAtStart`, even the first request waits for a master.
     package init(seconds: Int = standardSeconds, waitsAtStart: Bool = false) {
         state = Mutex(State(hasContact: waitsAtStart))
         self.seconds = min(max(0, seconds), Int(Int32.max))
+        parent = nil
+    }
+
+    /// Creates a patience that stops with `parent`, but runs out without affecting it.
+    init(within parent: Patience) {
+        state = Mutex(State(hasContact: parent.hasContact))
+        seconds = parent.seconds
+        self.parent = parent
     }
 
     /// Whether any server has responded; until then, a wrong address is likelier than a restart.
     var hasContact: Bool { state.withLock { $0.hasContact } }
     package var hasRunOut: Bool { state.withLock { $0.hasRunOut } }
     /// Whether the user has interrupted the command, so that no further work may begin.
-    package var isStopped: Bool { state.withLock { $0.isStopped } }
+    package var isStopped: Bool { parent?.isStopped ?? state.withLock { $0.isStopped } }
 
     func noteContact() { state.withLock { $0.hasContact = true } }
     package func stop() { state.withLock { $0.isStopped = true } }
@@ -59,9 +69,9 @@ package final class Patience: Sendable {
                 let isNews =
                     waited >= Patience.quietTime && state.lastNotice.map { $0 < began } != false
                 if isNews { state.lastNotice = .now }
-                return (state.hasRunOut || state.isStopped, isNews)
+                return (state.hasRunOut, isNews)
             }
-            guard !isOver else { throw error }
+            guard !isOver, !patience.isStopped else { throw error }
             if isNews {
                 console?.notice(
                     "waiting up to \(patience.seconds) s for \(subject): \(error.cause)")

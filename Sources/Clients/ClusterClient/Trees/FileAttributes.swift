@@ -8,15 +8,15 @@ struct FileAttributes: Sendable, Equatable {
     /// The permission bits; `nil` if the list has none.
     var mode: UInt16?
 
-    /// Whether the content counts as unchanged, as it does for rsync.
+    /// Whether the size and the exact time are equal.
     func hasContent(of other: FileAttributes) -> Bool {
         (size, seconds, nanoseconds) == (other.size, other.seconds, other.nanoseconds)
     }
 
-    /// Whether a downloaded file is this one; some file systems round the time down.
+    /// Whether a local file is this one; some file systems and archives round the time down.
     func isSaved(as saved: FileAttributes) -> Bool {
         (size, seconds) == (saved.size, saved.seconds)
-            && [1, 100, 1000, 10_000_000, 1_000_000_000].contains {
+            && [1, 100, 1000, 1_000_000, 10_000_000, 1_000_000_000].contains {
                 nanoseconds / $0 * $0 == saved.nanoseconds
             }
     }

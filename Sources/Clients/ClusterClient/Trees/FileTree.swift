@@ -3,8 +3,8 @@ internal import Platform
 
 /// The files below a directory, in the order of their names, as SeaweedFS walks them.
 ///
-/// Symbolic links are followed, unless they lead to an ancestor directory and so would form a
-/// cycle. Only the listings of the directories on the current path are held in memory.
+/// Each symbolic link is followed once, unless it leads to an ancestor directory and so would form
+/// a cycle. Only the listings of the directories on the current path are held in memory.
 package struct FileTree: Sequence, IteratorProtocol, Sendable {
     package enum Entry: Sendable, Equatable {
         /// Anything but a directory.
@@ -15,7 +15,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         case unreadable(String, why: String)
     }
 
-    private struct Identity: Equatable {
+    private struct Identity: Hashable {
         let device: dev_t
         let inode: ino_t
 
@@ -27,6 +27,33 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
             else { return nil }
             (device, inode) = (status.st_dev, status.st_ino)
         }
+
+        /// Returns the directories above the one at `prefix`, which ends in a slash.
+        static func ancestors(of prefix: String) -> [Identity] {
+            var found: [Identity] = []
+            var parent = prefix + ".."
+            while let id = Identity(parent), id != found.last {
+                found.append(id)
+                parent += "/.."
+            }
+            return found
+        }
+    }
+
+    /// A directory on the current path.
+    private struct Level {
+        let prefix: String
+        let id: Identity
+        var names: ArraySlice<String>
+        /// Whether the path from the root has a symbolic link.
+        var isBehindLink = false
+        /// Whether this directory or one above it matches ``FileTree/included``.
+        var isIncluded: Bool
+    }
+
+    private struct Link: Hashable {
+        let directory: Identity
+        let name: [UInt8]
     }
 
     /// How deep directories may be nested.
@@ -34,40 +61,42 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
 
     /// The common prefix of all entry paths.
     private let prefix: String
-    private var stack: [(prefix: String, id: Identity, names: ArraySlice<String>)] = []
+    private var stack: [Level] = []
     /// The directories above the root, for detecting symbolic link cycles.
     private var ancestors: [Identity] = []
+    /// The links outside the root that have been followed.
+    private var outerLinks: Set<Link> = []
     private var first: Entry?
-    let pattern: String
-    /// A glob for the names of files and directories to leave out; empty for none.
-    package var excluded = ""
+    /// The files to list; empty for all.
+    let included: PathPatterns
+    private let excluded: PathPatterns
     var listsDirectories = false
 
-    /// Opens the tree below `root`; a nonempty glob `pattern` filters the file names.
-    ///
-    /// If `root` is a file, it is the only entry.
-    package init(_ root: String, pattern: String) throws(ClusterError) {
-        self.pattern = pattern
+    /// Opens the tree below `root`; if `root` is a file, it is the only entry.
+    package init(
+        _ root: String, included: PathPatterns = PathPatterns(),
+        excluded: PathPatterns = PathPatterns()
+    ) throws(ClusterError) {
+        self.included = included
+        self.excluded = excluded
         guard let id = Identity(root) else {
             guard unsafe access(PathText.path(root), F_OK) == 0 else {
                 throw .local(root, code: errno)
             }
-            prefix = String(
-                decoding: root.utf8.dropLast(FileTree.name(root).utf8.count), as: UTF8.self)
-            first = matches(root) ? .file(root) : nil
+            let name = PathText.components(root).last ?? root
+            prefix = String(decoding: root.utf8.dropLast(name.utf8.count), as: UTF8.self)
+            let isIncluded = included.isEmpty || included.matches(name, isDirectory: false)
+            if isIncluded, !excluded.matches(name, isDirectory: false) { first = .file(root) }
             return
         }
         prefix = root.utf8.last == UInt8(ascii: "/") ? root : root + "/"
         do {
-            try stack.append((prefix, id, PosixDisk().list(root)[...]))
+            let names = try PosixDisk().list(root)
+            stack = [Level(prefix: prefix, id: id, names: names[...], isIncluded: included.isEmpty)]
         } catch {
             throw .local(root, code: error.code)
         }
-        var parent = prefix + ".."
-        while let id = Identity(parent), id != ancestors.last {
-            ancestors.append(id)
-            parent += "/.."
-        }
+        ancestors = Identity.ancestors(of: prefix)
     }
 
     /// Returns an entry's path relative to the root.
@@ -76,35 +105,39 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     }
 
     package mutating func next() -> Entry? {
-        if let entry = first {
-            first = nil
-            return entry
-        }
+        if let entry = first.take() { return entry }
         while !stack.isEmpty {
-            let level = stack.count - 1
-            guard let name = stack[level].names.popFirst() else {
+            guard let name = stack[stack.count - 1].names.popFirst() else {
                 stack.removeLast()
                 continue
             }
-            if !excluded.isEmpty,
-                unsafe fnmatch(PathText.path(excluded), PathText.path(name), 0) == 0
-            {
-                continue
-            }
-            let path = stack[level].prefix + name
-            guard let id = Identity(path) else {
-                if matches(path) { return .file(path) }
+            let parent = stack[stack.count - 1]
+            let path = parent.prefix + name
+            let id = Identity(path)
+            if excluded.matches(relative(path), isDirectory: id != nil) { continue }
+            let isIncluded =
+                parent.isIncluded || included.matches(relative(path), isDirectory: id != nil)
+            guard let id else {
+                if isIncluded { return .file(path) }
                 continue
             }
             guard !ancestors.contains(id), !stack.contains(where: { $0.id == id }) else {
                 return .unreadable(path, why: "a link to one of its parent directories; skipped")
+            }
+            let isLink = FileTree.isLink(path)
+            guard !isLink || claimLink(name, in: parent) else {
+                return .unreadable(
+                    path, why: "a second path to a link, which is followed only once; skipped")
             }
             guard stack.count < FileTree.depthLimit else {
                 return .unreadable(
                     path, why: "more than \(FileTree.depthLimit) directories deep; skipped")
             }
             do {
-                try stack.append((path + "/", id, PosixDisk().list(path)[...]))
+                stack.append(
+                    Level(
+                        prefix: path + "/", id: id, names: try PosixDisk().list(path)[...],
+                        isBehindLink: isLink || parent.isBehindLink, isIncluded: isIncluded))
                 if listsDirectories { return .directory(path) }
             } catch {
                 return .unreadable(
@@ -114,10 +147,18 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         return nil
     }
 
-    private func matches(_ path: String) -> Bool {
-        guard !pattern.isEmpty else { return true }
-        return unsafe fnmatch(PathText.path(pattern), PathText.path(FileTree.name(path)), 0) == 0
+    /// Returns whether a link to a directory is followed on the current path.
+    ///
+    /// Links between directories would otherwise multiply a tree exponentially. A link within the
+    /// root is followed at its own place, and one outside where it is met first.
+    private mutating func claimLink(_ name: String, in parent: Level) -> Bool {
+        guard parent.isBehindLink else { return true }
+        guard !Identity.ancestors(of: parent.prefix).contains(stack[0].id) else { return false }
+        return outerLinks.insert(Link(directory: parent.id, name: PathText.bytes(name))).inserted
     }
 
-    private static func name(_ path: String) -> String { PathText.components(path).last ?? path }
+    private static func isLink(_ path: String) -> Bool {
+        var status = stat()
+        return unsafe lstat(PathText.path(path), &status) == 0 && status.st_mode & S_IFMT == S_IFLNK
+    }
 }

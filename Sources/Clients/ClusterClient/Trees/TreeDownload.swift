@@ -19,6 +19,7 @@ package final class TreeDownload: Sendable {
     /// `nil` in a dry run for a directory that does not exist.
     private let root: OpenDirectory?
     private let reader: FileReader
+    private let checker: FileChecker
     private let progress: (any ProgressMeter)?
     private let isDryRun: Bool
     private let report: @Sendable (Outcome) -> Void
@@ -35,6 +36,7 @@ package final class TreeDownload: Sendable {
         list = try ListFile(path, isWritable: false)
         index = try list.readIndex()
         (self.directory, reader, self.progress) = (directory, FileReader(cluster), progress)
+        checker = FileChecker(cluster)
         (self.isDryRun, self.report) = (isDryRun, report)
         if !isDryRun { try TargetFile.prepare(directory) }
         do {
@@ -95,7 +97,7 @@ package final class TreeDownload: Sendable {
         if let parent, !isDryRun {
             try await save(id, as: name, in: parent, attributes)
         } else {
-            _ = try await reader.head(id.description)
+            _ = try await checker.check(id.description)
         }
         totals.withLock { totals in
             (totals.transferred, totals.bytes) = (

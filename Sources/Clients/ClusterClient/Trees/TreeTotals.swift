@@ -1,7 +1,11 @@
+package import Model
+
 /// The result of uploading or downloading a tree.
 package struct TreeTotals: Sendable {
     package internal(set) var transferred = 0, unchanged = 0, failed = 0
     package internal(set) var bytes: UInt64 = 0
+    /// The number of unchanged files in each volume, for an upload.
+    package internal(set) var unchangedByVolume: [VolumeID: Int] = [:]
     /// The failure that ended the run early, because every further file would have met it too.
     package internal(set) var obstacle: ClusterError?
 }

@@ -3,11 +3,18 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// Stores the files of a tree that a list lacks, or that have changed, and adds them to the list.
+/// Stores the files of a tree that are new, changed or lost, and adds them to a list.
 package final class TreeUpload: Sendable {
+    /// What a local file needs.
+    private enum Need {
+        case nothing(FileID)
+        /// An upload; `earlier` is an id that stays stored, and `loss` why the listed copy is useless.
+        case upload(earlier: FileID? = nil, loss: ClusterError? = nil)
+    }
+
     private let tree: FileTree
     private let uploader: Uploader
-    private let reader: FileReader
+    private let checker: FileChecker
     private let list: ListFile?
     private let index: ListIndex?
     private let isDryRun: Bool
@@ -21,8 +28,13 @@ package final class TreeUpload: Sendable {
     ) throws(ClusterError) {
         var (tree, uploader) = (tree, uploader)
         // A selection of files should not come back with every directory.
-        (tree.listsDirectories, uploader.isExact) = (tree.pattern.isEmpty, true)
-        (self.tree, self.uploader, reader) = (tree, uploader, FileReader(uploader.cluster))
+        (tree.listsDirectories, uploader.isExact) = (tree.included.isEmpty, true)
+        self.tree = tree
+        self.uploader = uploader
+        // Uploads must still wait for an election after the checks have given up on a volume.
+        var checking = uploader.cluster
+        checking.patience = Patience(within: checking.patience)
+        checker = FileChecker(checking)
         (self.isDryRun, self.report) = (isDryRun, report)
         list =
             isDryRun && !PosixDisk().exists(path) ? nil : try ListFile(path, isWritable: !isDryRun)
@@ -66,38 +78,59 @@ package final class TreeUpload: Sendable {
         var entry = ListEntry(
             path: name, version: (listed?.version ?? 0) + 1, attributes: attributes)
         if status.st_mode & S_IFMT != S_IFDIR {
-            var earlier: FileID?
-            if let listed, let id = listed.id, let stored = try await details(of: id) {
-                // A line of `-o text` has no attributes, but the server has the size and the second.
-                let isSame =
-                    listed.attributes.mode == nil
-                    ? stored.modified == Int64(attributes.seconds)
-                    : listed.attributes.hasContent(of: attributes)
-                if isSame, stored.size == attributes.size { entry.id = id } else { earlier = id }
+            switch try await need(of: path, attributes, listed: listed) {
+            case .upload(let earlier, let loss):
+                return try await store(path, entry, replacing: earlier, loss: loss)
+            case .nothing(let id):
+                entry.id = id
+                uploader.progress.advance(attributes.size)
+                totals.withLock {
+                    $0.unchanged += 1
+                    $0.unchangedByVolume[id.volume, default: 0] += 1
+                }
             }
-            guard entry.id != nil else { return try await store(path, entry, replacing: earlier) }
-            uploader.progress.advance(attributes.size)
-            totals.withLock { $0.unchanged += 1 }
         } else if let id = listed?.id {
             uploader.cluster.console?.notice(
                 "\(path) is a directory now; its earlier id \(id) stays stored")
         }
-        if listed?.attributes != attributes || listed?.id != entry.id { try record(entry) }
+        // The list keeps the exact time, which the original of a moved tree still has.
+        if let exact = listed?.attributes, exact.isSaved(as: attributes) {
+            entry.attributes?.nanoseconds = exact.nanoseconds
+        }
+        if listed?.attributes != entry.attributes || listed?.id != entry.id { try record(entry) }
     }
 
-    /// Returns `nil` if a listed file has been deleted, has expired, or is in another cluster.
-    private func details(of id: FileID) async throws(ClusterError) -> FileDetails? {
+    /// Compares a file with its line and its stored copy; throws if that cannot be checked.
+    private func need(of path: String, _ local: FileAttributes, listed: ListIndex.Row?)
+        async throws(ClusterError) -> Need
+    {
+        guard let listed, let id = listed.id else { return .upload() }
+        // A line of `-o text` has no attributes, but the server has the size and the second.
+        let hasAttributes = listed.attributes.mode != nil
+        let isChanged = hasAttributes && !listed.attributes.isSaved(as: local)
         do {
-            return FileDetails(try await reader.head(id.description).head)
+            if isChanged {
+                _ = try await checker.head(id.description)
+                return .upload(earlier: id)
+            }
+            let stored = FileDetails(try await checker.check(id.description))
+            let isSame =
+                stored.size == local.size
+                && (hasAttributes || stored.modified == Int64(local.seconds))
+            return isSame ? .nothing(id) : .upload(earlier: id)
         } catch {
-            guard error.status == 404 else { throw error }
-            return nil
+            guard !patience.isStopped else { throw .interrupted }
+            let earlier = error.status == 404 ? nil : id
+            if isChanged { return .upload(earlier: earlier) }
+            if error.provesLoss { return .upload(earlier: earlier, loss: error) }
+            if error.concernsAllFiles { throw error }
+            throw .local(path: path, why: "its stored copy could not be checked: \(error)")
         }
     }
 
-    private func store(_ path: String, _ entry: ListEntry, replacing earlier: FileID?)
-        async throws(ClusterError)
-    {
+    private func store(
+        _ path: String, _ entry: ListEntry, replacing earlier: FileID?, loss: ClusterError?
+    ) async throws(ClusterError) {
         var (entry, result) = (
             entry, UploadResult(fileName: path, size: entry.attributes?.size ?? 0)
         )
@@ -115,6 +148,7 @@ package final class TreeUpload: Sendable {
         entry.attributes?.size = result.size
         try record(entry)
         (result.path, result.earlierFid) = (tree.relative(path), earlier?.description)
+        result.loss = loss?.description
         totals.withLock { [result] totals in
             (totals.transferred, totals.bytes) = (
                 totals.transferred + 1, totals.bytes + result.size

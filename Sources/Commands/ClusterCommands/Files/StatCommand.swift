@@ -11,7 +11,7 @@ struct StatCommand: Runnable {
         details: """
             weed stat -master=localhost:9333 3,01637037d6
 
-            Exits with 1 if a file does not exist or cannot be reached.
+            Exits with 1 if a file or one of its chunks is missing, is damaged or cannot be reached.
             """, StatCommand.init)
 
     let transfer: TransferFlags
@@ -47,10 +47,11 @@ struct StatCommand: Runnable {
         let fids = try FileArguments.ids(in: arguments)
         let failed = try transfer.withClient { client in
             var (failed, json) = (0, JSONWriter())
+            let checker = FileChecker(client)
             json.begin(.array)
             await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in
                 do throws(ClusterError) {
-                    let details = FileDetails(try await client.head(fid).head)
+                    let details = FileDetails(try await checker.check(fid))
                     let servers = try await client.locate(fid, forReading: true).urls
                     return (fid, .success(Found(details: details, servers: servers)))
                 } catch {

@@ -8,6 +8,8 @@ struct TransferFlags: Sendable {
     /// The seconds that a tree waits by default, which cover the reboot of a machine.
     private static let listSeconds = 300
     private static let parallelLimit = 64
+    /// The size limit of a buffered response, which is that of a manifest.
+    private static let responseLimit = 64 << 20
 
     let master: MasterList
     let patience: Patience
@@ -50,7 +52,7 @@ struct TransferFlags: Sendable {
     ) throws -> Value {
         try ClusterClient.with(
             masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL,
-            patience: patience
+            responseLimit: Self.responseLimit, patience: patience
         ) { client async throws(CommandFailure) in
             try await CommandFailure.catching { try await body(client) }
         }

@@ -12,7 +12,7 @@ struct UploadCommand: Previewable {
         "upload", "Upload files, a pipe or a directory tree, and print the file ids as JSON.",
         details: """
             weed upload -master=localhost:9333 file1 file2
-            weed upload -master=localhost:9333 -dir=./pictures -include='*.jpg'
+            weed upload -master=localhost:9333 -dir=./pictures -include='*.jpg' -exclude=/drafts/
             weed upload -master=localhost:9333 -dir=./pictures -list=pictures.tsv
             weed upload -master=localhost:9333 -name=backup.tar - < backup.tar
 
@@ -21,11 +21,12 @@ struct UploadCommand: Previewable {
             Overwriting that id leaves the chunks stored, so delete it first.
 
             With -dir, each file gets a line with its "path" below the directory, and symbolic \
-            links are followed. -o text prints the id, a tab and the path.
+            links are followed. -o text prints the id, a tab and the path. The patterns of -include \
+            and -exclude follow the rules of gitignore, and their paths begin below -dir.
 
             With -list, the ids go to that file instead, from which `weed download -list` brings \
-            the tree back. A second run stores only what is missing or has changed, and prints a \
-            changed file's earlier id, which stays stored.
+            the tree back. A second run stores only what is new, changed, lost or damaged, and \
+            prints such a file's earlier id if that stays stored.
 
             After SIGINT or SIGTERM, the command prints what it has stored, and deletes the chunks \
             of unfinished files. A second signal ends it at once.
@@ -33,7 +34,7 @@ struct UploadCommand: Previewable {
 
     let transfer: TransferFlags
     let dir: String?
-    let include, exclude: String
+    let include, exclude: [String]
     let maxMB: Int
     let uploadOptions: UploadOptions
     let name: String?
@@ -47,13 +48,13 @@ struct UploadCommand: Previewable {
         flags.accept("recursive", for: "r")
         let isRecursive = flags.commandLineOnly { $0.isOn("r", "Take the one argument as -dir.") }
         let dir = flags.local { $0.path("dir", "Upload all files in this directory, recursively.") }
-        include = flags.value(
-            "include", default: "",
-            "With -dir: only files whose names match this pattern, such as *.pdf or ab?d.txt.")
+        include = flags.values(
+            "include", "With -dir: only files that match this pattern, such as *.pdf. Repeatable.")
         exclude = flags.local {
-            $0.value(
-                "exclude", default: "",
-                "With -dir: leave out the files and directories whose names match this pattern.")
+            $0.values(
+                "exclude",
+                "With -dir: leave out the files and directories that match this pattern. Repeatable."
+            )
         }
         maxMB = flags.value(
             "maxMB", default: 4,
@@ -77,6 +78,9 @@ struct UploadCommand: Previewable {
             "files", isRequired: false, "Files or pipes to upload; - is standard input.")
         (self.dir, self.files) =
             isRecursive && dir == nil && files.count == 1 ? (files[0], []) : (dir, files)
+        if self.dir == nil, include.contains(where: { !$0.isEmpty }) {
+            flags.warn("-include has no effect without -dir")
+        }
     }
 
     /// The maximum value of `-maxMB`, since a chunk must fit in one volume.
@@ -87,9 +91,10 @@ struct UploadCommand: Previewable {
     func check() throws {
         try transfer.check()
         try OutputPath.check(transfer.list ?? "", flag: "list")
-        guard dir != nil || transfer.list == nil && exclude.isEmpty else {
+        guard dir != nil || transfer.list == nil && exclude.allSatisfy(\.isEmpty) else {
             throw UsageError("-list and -exclude need -dir=<directory>")
         }
+        _ = try (Self.parse(include, flag: "include"), Self.parse(exclude, flag: "exclude"))
         guard dir == nil || files.isEmpty else {
             throw UsageError("specify files or -dir=<directory>, not both")
         }
@@ -127,8 +132,10 @@ struct UploadCommand: Previewable {
                     preview.add(file.path ?? file.fileName) {
                         if let error = file.error { throw CommandFailure(error) }
                         return "would be uploaded (\(Quantity.size(file.size)))"
+                            + (file.loss.map { " again: \($0)" } ?? "")
                     }
                 }.run(parallel: transfer.parallel)
+                await noteUnappliedFlags(totals, client)
                 if let obstacle = totals.obstacle { throw obstacle }
             }
         }
@@ -166,9 +173,39 @@ struct UploadCommand: Previewable {
     }
 
     private func openTree(_ directory: String) throws -> FileTree {
-        var tree = try FileTree(directory, pattern: include)
-        tree.excluded = exclude
-        return tree
+        func patterns(_ texts: [String], flag: String) throws -> PathPatterns {
+            let patterns = try Self.parse(texts, flag: flag)
+            for text in patterns.strays(in: directory) {
+                TerminalConsole.terminal.notice(
+                    "-\(flag)=\(text) matches nothing: a pattern with a slash begins below \(directory)"
+                )
+            }
+            for text in texts where text.contains(",") && !text.contains("\\,") {
+                TerminalConsole.terminal.notice(
+                    "-\(flag)=\(text) is one pattern: repeat the flag for several, or write \\, for a comma"
+                )
+            }
+            return patterns
+        }
+        return try FileTree(
+            directory, included: patterns(include, flag: "include"),
+            excluded: patterns(exclude, flag: "exclude"))
+    }
+
+    private static func parse(_ texts: [String], flag: String) throws -> PathPatterns {
+        do {
+            return try PathPatterns(texts)
+        } catch {
+            throw UsageError("-\(flag)=\(error)")
+        }
+    }
+
+    private func noteUnappliedFlags(_ totals: TreeTotals, _ client: ClusterClient) async {
+        guard totals.obstacle == nil, !client.patience.isStopped else { return }
+        let flags = UnappliedFlags(options: uploadOptions, client: client)
+        for notice in await flags.notices(for: totals.unchangedByVolume) {
+            TerminalConsole.terminal.notice(notice)
+        }
     }
 
     /// Whether no further file may be stored; one whose id is lost could never be read or deleted.
@@ -180,7 +217,7 @@ struct UploadCommand: Previewable {
         if !tree.contains(where: { _ in true }) {
             TerminalConsole.terminal.notice(
                 "\(dir) has no files"
-                    + (include.isEmpty ? "" : " whose names match -include=\(include)"))
+                    + (include.isEmpty ? "" : " that match -include"))
         }
         if Terminal.showsStatus { UploadCommand.measure(tree, for: uploader.progress) }
         guard let list = transfer.list else {
@@ -190,11 +227,12 @@ struct UploadCommand: Previewable {
             if format == .json || file.error != nil {
                 return UploadResult.print([file], as: format)
             }
-            guard let earlier = file.earlierFid else { return }
-            Terminal.out(
-                "\(Terminal.line(file.path ?? "")) has changed; its earlier id \(earlier) stays stored"
-            )
+            guard file.earlierFid != nil || file.loss != nil else { return }
+            let cause = file.loss.map { "was stored again (\($0))" } ?? "has changed"
+            let rest = file.earlierFid.map { "; its earlier id \($0) stays stored" } ?? ""
+            Terminal.out(Terminal.line("\(file.path ?? "") \(cause)\(rest)"))
         }.run(parallel: transfer.parallel)
+        await noteUnappliedFlags(totals, uploader.cluster)
         try transfer.conclude(totals, "uploaded")
     }
 

@@ -1,0 +1,53 @@
+internal import AdminClient
+internal import ClusterClient
+internal import CommandSupport
+internal import Model
+
+/// Which files of some volumes are manifests, and which are chunks.
+struct ChunkMap: Sendable {
+    /// The size of the whole file for each manifest.
+    private(set) var sizes: [FileID: UInt64] = [:]
+    /// A manifest that lists it, for each chunk.
+    private(set) var owners: [FileID: FileID] = [:]
+    /// Why a file may be a chunk although ``owners`` lacks it; `nil` if none can.
+    private(set) var gap: String?
+
+    /// Maps the volumes `ids`; this searches all volumes, since a manifest can list any file.
+    static func find(for ids: Set<VolumeID>, _ cluster: AdminSession) async -> ChunkMap {
+        let access: CatalogAccess
+        let inventory: VolumeInventory
+        do throws(CommandFailure) {
+            access = try await cluster.catalogAccess()
+            inventory = try await cluster.inventory(isExhaustive: true, access: access)
+        } catch {
+            return ChunkMap(gap: "\(error)")
+        }
+        let search = ManifestSearch(cluster: cluster, access: access)
+        let checker = FileChecker(cluster.client)
+        var all = ChunkMap(gap: inventory.gap)
+        await OrderedWork.run(inventory.all, parallel: ManifestSearch.parallel) { volume in
+            let (fids, gap) = await search.manifests(in: volume)
+            var map = ChunkMap(gap: gap?.description)
+            for fid in fids { await map.add(fid, for: ids, checker) }
+            return map
+        } deliver: { (map: ChunkMap) in
+            all.sizes.merge(map.sizes) { first, _ in first }
+            all.owners.merge(map.owners) { first, _ in first }
+            all.gap = all.gap ?? map.gap
+        }
+        return all
+    }
+
+    private mutating func add(_ fid: String, for ids: Set<VolumeID>, _ checker: FileChecker) async {
+        do throws(ClusterError) {
+            guard let id = try? FileID(fid), let file = try await checker.chunks(of: fid) else {
+                return
+            }
+            if ids.contains(id.volume) { sizes[id] = file.size }
+            for chunk in file.ids where ids.contains(chunk.volume) { owners[chunk] = id }
+        } catch {
+            // A file that has been deleted since the search needs no chunks.
+            if error.status != 404 { gap = gap ?? error.description }
+        }
+    }
+}
