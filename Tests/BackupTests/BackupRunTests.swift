@@ -95,15 +95,46 @@ import Testing
         #expect(try world.generations(of: 1).isEmpty)
     }
 
-    @Test func `a disk with room for one more volume takes a new copy of all`() async throws {
+    @Test func `a full disk never costs the last complete generation`() async throws {
         var world = try await makeWorld("a", "b", "c", "d")
         _ = try await world.backUp(BackupOptions(keeping: 1))
         for id in 1...4 as ClosedRange<VolumeID> { try await world.cluster.volume(id).vacuum() }
-        world.disk.capacity = world.disk.used + 5000
+        world.disk.capacity = world.disk.used + 25_000
         let text = await failure { try await world.backUp() }
         #expect(text.contains("free space") && !text.contains("-generations"))
-        world.disk.capacity += 8000
+        #expect(try world.list().map(\.state) == [.complete, .unfinished])
+        try world.verify(1)
+        world.disk.capacity += 25_000
         #expect(try await world.backUp().isComplete)
+        #expect(try [1, 2, 3, 4].map(world.generations) == [[2], [2], [2], [2]])
+    }
+
+    @Test func `a full disk costs only the oldest generations that free space`() async throws {
+        var world = try await makeWorld("a", "b")
+        for _ in 1...3 {
+            try await world.cluster.volume(1).vacuum()
+            _ = try await world.backUp()
+        }
+        try await world.cluster.volume(1).vacuum()
+        world.disk.capacity = world.disk.used + 5000
+        let console = RecordingConsole()
+        #expect(try await world.backUp(BackupOptions(), console).isComplete)
+        #expect(console.text.contains("removed generation 1 of volume 1 to make room"))
+        #expect(try [1, 2].map(world.generations) == [[2, 3, 4], [1, 2, 3, 4]])
+    }
+
+    @Test func `incomplete runs keep the last complete generation`() async throws {
+        let world = try await makeWorld("a", "b", "c")
+        _ = try await world.backUp(BackupOptions(keeping: 2))
+        world.cluster.change(2) { $0.isDown = true }
+        try world.cluster.delete(3)
+        for _ in 0..<4 { #expect(try await !world.backUp().isComplete) }
+        #expect(try [1, 2, 3].map(world.generations) == [[1, 4, 5], [1], [1, 4, 5]])
+        #expect(try world.list().first?.state == .complete)
+        try world.verify(1)
+        world.cluster.change(2) { $0.isDown = false }
+        #expect(try await world.backUp().isComplete)
+        #expect(try [1, 2, 3].map(world.generations) == [[5, 6], [1, 6], []])
     }
 
     @Test func `a folder that cannot be written costs only its volume`() async throws {
@@ -167,7 +198,7 @@ import Testing
         let console = RecordingConsole()
         #expect(try await world.backUp(options, console).failed == [2])
         #expect(console.text.contains("the cluster has no volume 2"))
-        #expect(try [1, 3].map(world.generations) == [[3], [3]])
+        #expect(try [1, 3].map(world.generations) == [[2, 3], [2, 3]])
         #expect(try world.list().last?.state == .incomplete)
         try world.verify(3, VolumeScope(ids: [1, 3], collection: nil))
     }

@@ -197,13 +197,22 @@ actor BackupSequence {
             (state == .complete) == down.isEmpty,
             "generation \(generation.number) is \(state as Any)")
         for (row, earlier) in zip(rows, before) where !row.isDown && isPruning {
-            let wanted = (earlier.filter { $0 != generation.number } + [generation.number]).suffix(
-                keeps(row.info))
+            let all = earlier.filter { $0 != generation.number } + [generation.number]
+            let spared = try lastComplete(of: row.info)
+            let wanted = all.filter { $0 == spared || all.suffix(keeps(row.info)).contains($0) }
             let found = try world.generations(of: row.info.id)
             try require(
-                found == Array(wanted),
+                found == wanted,
                 "volume \(row.info.id) has generations \(found), not \(wanted)")
         }
+    }
+
+    private func lastComplete(of info: VolumeInfo) throws -> Int? {
+        try world.list().map(\.generation)
+            .last {
+                $0.isComplete && $0.scope?.contains(info.name) == true
+                    && $0.names.contains(info.name)
+            }?.number
     }
 
     private func keeps(_ info: VolumeInfo) -> Int {
@@ -253,7 +262,12 @@ actor BackupSequence {
         }
         running = [:]
         for (info, count) in before {
-            let least = options.scope.contains(info.name) ? min(count, keeps(info)) : count
+            let complete = try lastComplete(of: info)
+            try require(
+                try complete.map(world.generations(of: info.id).contains) ?? true,
+                "volume \(info.id) has lost its last complete generation")
+            let wanted = world.disk.capacity == .max ? keeps(info) : 1
+            let least = options.scope.contains(info.name) ? min(count, wanted) : count
             try require(
                 try world.generations(of: info.id).count >= least,
                 "volume \(info.id) was pruned too far")

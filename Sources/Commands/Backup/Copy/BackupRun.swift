@@ -5,7 +5,8 @@ internal import Platform
 
 /// One run of `weed backup`, which creates a generation: a numbered backup of a set of volumes.
 ///
-/// Each volume is committed and pruned independently of the others.
+/// Each volume is committed and pruned independently of the others, except that its last complete
+/// generation stays until the whole run is complete.
 package struct BackupRun {
     private let source: any BackupSource
     private let directory: BackupDirectory
@@ -156,10 +157,11 @@ package struct BackupRun {
         // Prune before copying, so that lowering `-generations` frees space on a full disk. Errors
         // are reported later, when the volume is backed up.
         for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
-        try pruner.save()
-        try directory.save(generation)
         let commands = SuggestedCommands(directory: directory.path, master: source.name)
-        if let rules {
+        try await withRoom { [pruner, directory, generation, rules] in
+            try pruner.save()
+            try directory.save(generation)
+            guard let rules else { return }
             try SavedRules(in: directory).save(rules, generation: generation.number, commands)
         }
         let total = volumes.reduce(0) { $0 + $1.size }
@@ -183,9 +185,32 @@ package struct BackupRun {
         generation.volumes = planned.values.map(\.name.description).sorted()
         var finished = generation
         (finished.finished, finished.failed) = (WallClock.seconds, failed.sorted())
-        try directory.save(finished)
+        try await withRoom { [directory] in try directory.save(finished) }
         generation = finished
+        if generation.isComplete {
+            pruner.noteComplete(generation.number, of: options.scope)
+            for (name, _) in volumes { try prune(name) }
+        }
         try pruner.finish(generation, volumes: deleted, scope: options.scope)
+    }
+
+    /// Runs `body`, and again after each old copy that is removed because the disk is full.
+    private mutating func withRoom<Value>(_ body: () async throws -> Value) async throws -> Value {
+        while true {
+            do {
+                return try await body()
+            } catch  where LocalFault(error) == .diskFull {
+                guard try pruner.makeRoom(among: planned.values.map(\.name)) else { throw error }
+            }
+        }
+    }
+
+    private mutating func prune(_ name: VolumeName) throws {
+        do {
+            try pruner.prune(name, upTo: generation.number)
+        } catch  where !Task.isCancelled {
+            directory.console.notice("volume \(name.id) is backed up, and was not pruned: \(error)")
+        }
     }
 
     /// Backs up and prunes one volume.
@@ -198,13 +223,8 @@ package struct BackupRun {
             return .failure(ClientFailure("not backed up: \(ClientFailure.unconverted(name.id))"))
         }
         do {
-            let outcome = try await saver.save(name.id)
-            do {
-                try pruner.prune(name, upTo: generation.number)
-            } catch  where !Task.isCancelled {
-                directory.console.notice(
-                    "volume \(name.id) is backed up, and was not pruned: \(error)")
-            }
+            let outcome = try await withRoom { try await saver.save(name.id) }
+            try prune(name)
             guard case .partial(let problem) = outcome else { return .success(outcome) }
             return .failure(ClientFailure("backed up in part: \(problem)"))
         } catch  where LocalFault(error) != .diskFull && !Task.isCancelled {
@@ -225,7 +245,7 @@ package struct BackupRun {
             advice =
                 pruner.wasBlocked
                 ? "wait for the restore or verification that keeps old generations from being pruned"
-                : generation.keeps > 1 ? "free space, or lower -generations" : "free space"
+                : "no old generation is left to remove, so free space"
         }
         let state = generation.finished == nil ? "unfinished" : "saved"
         return ClientFailure(

@@ -3,12 +3,17 @@ internal import Model
 
 /// Removes old generations (numbered backups) during one backup run.
 ///
-/// Pruning is skipped while a restore or a verification is reading the backup directory.
+/// The last complete generation of a volume is never removed. Pruning is skipped while a restore or
+/// a verification is reading the backup directory.
 struct Pruner {
     private let directory: BackupDirectory
     /// How many generations each volume kept before this run's `-generations` flag was applied.
     private let earlier: Retention
     private var retention: Retention
+    /// The complete generations with their scopes, newest first.
+    private var complete: [(number: Int, scope: VolumeScope)]
+    /// The volumes that are next to give up a data file if the disk is full.
+    private var spare: [VolumeName] = []
     /// Whether pruning was skipped because a restore or a verification held the lock.
     private(set) var wasBlocked = false
 
@@ -16,6 +21,10 @@ struct Pruner {
         self.directory = directory
         earlier = try Retention(of: directory, newest: newest)
         retention = earlier
+        complete = try directory.generations().reversed().compactMap { number in
+            guard let run = try? directory.generation(number), run.isComplete else { return nil }
+            return run.scope.map { (number, $0) }
+        }
     }
 
     func keeps(_ name: VolumeName) -> Int { retention[name] }
@@ -26,17 +35,55 @@ struct Pruner {
 
     func save() throws { try retention.save(in: directory) }
 
+    private func lastComplete(of name: VolumeName) -> Int? {
+        complete.first { $0.scope.contains(name) }?.number
+    }
+
     /// Removes a volume's oldest generations beyond its retention count.
     ///
     /// Generations newer than `number` are neither counted nor removed.
     mutating func prune(_ name: VolumeName, upTo number: Int) throws {
         let (history, keeps) = (directory.history(of: name.id), retention[name])
-        let removed = try exclusively { try history.prune(keeping: keeps, upTo: number) } ?? []
+        let spared = lastComplete(of: name)
+        let removed =
+            try exclusively { try history.prune(keeping: keeps, upTo: number, sparing: spared) }
+            ?? []
         guard removed.count > 1 || !removed.isEmpty && keeps < earlier[name] else { return }
         let change = keeps < earlier[name] ? " instead of \(earlier[name])" : ""
         directory.console.notice(
             "volume \(name.id) keeps \(Quantity.count(keeps, "generation"))\(change): removed "
                 + removed.listed(50))
+    }
+
+    /// Removes the oldest data file that one of the volumes can spare, for a disk that is full.
+    ///
+    /// - Returns: Whether there was one.
+    mutating func makeRoom(among names: [VolumeName]) throws -> Bool {
+        if spare.isEmpty {
+            let ages = names.compactMap { name -> (name: VolumeName, last: Int)? in
+                let copy = try? directory.history(of: name.id).oldestCopy(
+                    sparing: lastComplete(of: name))
+                return copy?.last.map { (name, $0) }
+            }
+            // Only the oldest are queued, because a volume's second copy may precede another's first.
+            let oldest = ages.map(\.last).min()
+            spare = ages.filter { $0.last == oldest }.map(\.name)
+        }
+        guard let name = spare.popLast() else { return false }
+        let spared = lastComplete(of: name)
+        let history = directory.history(of: name.id)
+        guard let removed = try exclusively({ try history.removeOldestCopy(sparing: spared) })
+        else { return false }
+        guard !removed.isEmpty else { return try makeRoom(among: names) }
+        directory.console.notice(
+            "the disk of \(directory.path) is too full for \(Quantity.count(retention[name], "generation")): "
+                + "removed generation \(removed.listed(50)) of volume \(name.id) to make room")
+        return true
+    }
+
+    /// Notes that this run's generation is complete, so that the one before it may go.
+    mutating func noteComplete(_ number: Int, of scope: VolumeScope) {
+        complete.insert((number, scope), at: 0)
     }
 
     /// Removes the folders of deleted volumes, and the generations that no volume uses any more.

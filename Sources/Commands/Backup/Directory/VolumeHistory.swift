@@ -117,33 +117,72 @@ struct VolumeHistory: Sendable {
         try disk.remove(incoming)
     }
 
-    /// Removes all but the newest `count` of the generations up to `number`.
-    ///
-    /// Generations after `number` are always kept. If the newest generation is incomplete, every
-    /// generation whose successor lost files is kept too, so that those files can be restored.
+    /// Removes all but the newest `count` of the generations up to `number`, and except `spared`.
     ///
     /// - Returns: The numbers of the removed generations.
-    func prune(keeping count: Int, upTo number: Int) throws -> [Int] {
+    func prune(keeping count: Int, upTo number: Int, sparing spared: Int? = nil) throws -> [Int] {
+        guard let (kept, expendable) = try divide(keeping: count, upTo: number, sparing: spared)
+        else { return [] }
+        try remove(expendable.map(\.number), keepingFilesOf: kept)
+        return expendable.map(\.number)
+    }
+
+    /// Returns the oldest generations whose removal would free a data file, if there are any.
+    ///
+    /// They include neither `spared` nor the newest generation in which the volume existed.
+    func oldestCopy(sparing spared: Int?) throws -> [Int] {
+        guard let newest = try newestWithContent()?.generation,
+            let (kept, expendable) = try divide(keeping: 1, upTo: newest, sparing: spared)
+        else { return [] }
+        let needed = Set(kept.compactMap { $0.content?.file })
+        guard let file = expendable.compactMap(\.file).first(where: { !needed.contains($0) })
+        else { return [] }
+        return expendable.filter { $0.file == file }.map(\.number)
+    }
+
+    /// Removes the generations that ``oldestCopy(sparing:)`` names, and returns their numbers.
+    func removeOldestCopy(sparing spared: Int?) throws -> [Int] {
+        let numbers = try oldestCopy(sparing: spared)
+        guard !numbers.isEmpty else { return [] }
+        let kept = try generations().filter { !numbers.contains($0) }.compactMap { try? backup($0) }
+        try remove(numbers, keepingFilesOf: kept)
+        return numbers
+    }
+
+    /// Divides the generations into those that must stay and the others, oldest first.
+    ///
+    /// Generations after `number` always stay. If the newest generation is incomplete, every
+    /// generation whose successor lost files stays too, so that those files can be restored.
+    /// Returns `nil` if a metadata file that stays is unreadable, since it may name any data file.
+    private func divide(keeping count: Int, upTo number: Int, sparing spared: Int?) throws -> (
+        kept: [VolumeBackup], expendable: [(number: Int, file: String?)]
+    )? {
         let numbers = try generations()
         let backups = numbers.map { try? backup($0) }
         let oldest = max(0, numbers.count { $0 <= number } - count)
-        var kept = Array(backups[oldest...])
-        // Prune nothing if a kept metadata file is unreadable, since it may name any data file.
-        guard kept.allSatisfy({ $0 != nil }) else { return [] }
-        var removed: [Int] = []
+        var kept = backups[oldest...].compactMap(\.self)
+        guard kept.count == numbers.count - oldest else { return nil }
+        var expendable: [(number: Int, file: String?)] = []
         // The deletion of a volume does not make up for what its last backup lacks.
-        let isWhole = kept.compactMap { $0?.content }.last?.isWhole ?? true
+        let isWhole = kept.compactMap(\.content).last?.isWhole ?? true
         for index in 0..<oldest {
-            if !isWhole, let content = backups[index]?.content,
-                backups[index + 1]?.content?.hasLost(since: content) == true
-            {
-                kept.append(backups[index])
+            let content = backups[index]?.content
+            let isLastWithFiles =
+                !isWhole
+                && content.flatMap { backups[index + 1]?.content?.hasLost(since: $0) } == true
+            if let backup = backups[index], isLastWithFiles || numbers[index] == spared {
+                kept.append(backup)
             } else {
-                try disk.remove(path(of: "\(numbers[index]).json"))
-                removed.append(numbers[index])
+                expendable.append((numbers[index], content?.file))
             }
         }
-        let files = Set(kept.compactMap { $0?.content?.file })
+        return (kept, expendable)
+    }
+
+    /// Removes some generations, and every data file that none of `kept` names.
+    private func remove(_ numbers: [Int], keepingFilesOf kept: [VolumeBackup]) throws {
+        for number in numbers { try disk.remove(path(of: "\(number).json")) }
+        let files = Set(kept.compactMap { $0.content?.file })
         let unused = try disk.listIfPresent(folder).filter {
             $0.hasSuffix(".dat") && !files.contains($0)
         }
@@ -151,7 +190,6 @@ struct VolumeHistory: Sendable {
         // data file.
         if !unused.isEmpty { try disk.syncDirectory(folder) }
         for file in unused { try disk.remove(path(of: file)) }
-        return removed
     }
 
     /// Removes the folder if it records nothing but the volume's deletion.
