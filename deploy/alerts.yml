@@ -156,6 +156,12 @@ groups:
         annotations:
           summary: "The sites differ in {{ $value }} files that the primary may have lost or cannot read"
           action: "`weed mirror status` names the volumes and the command."
+      - alert: WeedBackupFailing
+        expr: max by (job, dir) (weed_cluster_backup_failing) == 1
+        for: 5m
+        annotations:
+          summary: "The backup to {{ $labels.dir }} keeps failing, or has stopped running"
+          action: "`weed status` names the machine, the cause and the command."
       # These come from `weed backup -metricsFile`, through the textfile collector of the node exporter.
       - alert: WeedBackupTooOld
         expr: time() - weed_backup_last_complete_timestamp_seconds > 2 * 86400

@@ -230,6 +230,14 @@ tests:
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 1m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}
       - {expr: 'count(ALERTS{alertname="WeedBackupFailed", alertstate="firing"})', eval_time: 3m, exp_samples: []}
+  - name: a backup keeps failing, also across an election
+    interval: 1m
+    input_series:
+      - {series: 'weed_cluster_backup_failing{job="m", instance="a", dir="/b"}', values: 0 1 1 stale}
+      - {series: 'weed_cluster_backup_failing{job="m", instance="b", dir="/b"}', values: _x3 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedBackupFailing", alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedBackupFailing", alertstate="firing"})', eval_time: 6m, exp_samples: [{value: 1}]}
   - name: the object store refuses one server, and throttles another now and then
     interval: 1m
     input_series:

@@ -77,7 +77,7 @@ extension BlackBox {
         @Test("a directory that is given as an argument leads to -dir")
         func directoryArgument() throws {
             let cluster = try AdminCluster(servers: 0)
-            for line in ["backup /srv/b", "backup b", "restore b", "backup verify ./b"] {
+            for line in ["backup /srv/b", "backup b", "restore b", "backup forget ./b"] {
                 let result = try cluster.run(line)
                 #expect(result.code == 2 && result.errors.contains(/(with|write) -dir/), "\(line)")
             }

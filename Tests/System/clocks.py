@@ -203,9 +203,24 @@ def backup_ahead(lab):
     check(any(b"precious" in path.read_bytes() for path in (lab.base / "backup").rglob("*.dat")), "the backup is gone")
 
 
+def backup_stops(lab):
+    lab.begin_alone()
+    lab.store("ttl=")
+    lab.run("backup", "-dir=once")
+    for day in range(3):
+        lab.shift("server", day * 86400)
+        lab.run("backup", "-dir=nightly")
+    lab.shift("server", 3 * 86400 + 60)
+    check("backup to" not in lab.run("status", code=None, says="Last backup:     24 h ago"), "a backup is missed too early")
+    lab.shift("server", 5 * 86400)
+    check("/once" not in lab.run("status", code=1, says="/nightly has stopped running"), "a one-off backup is missed")
+    lab.run("backup forget", "-dir=nightly")
+    check("backup to" not in lab.run("status", code=None, says="Last backup:     5 days ago"), "the schedule is not forgotten")
+
+
 SCENARIOS = {scenario.__name__: scenario for scenario in (
     ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
-    backup_ahead, shard_timeouts, upload_outlasts_ttl)}
+    backup_ahead, backup_stops, shard_timeouts, upload_outlasts_ttl)}
 
 
 def main():

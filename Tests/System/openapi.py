@@ -225,6 +225,13 @@ class Tour:
             if operation.method == "get" and not needs_input and (server, name) != ("volume", "getLeaderPage"):
                 self.call(server, name)
 
+    def backups(self) -> None:
+        for run, result in enumerate([{}, {"error": "disk full"}]):
+            self.call("master", "reportBackup", directory="/backup", volumes="1-3", run=str(run), host="store1", seconds=5, **result)
+        self.call("master", "getClusterReport")
+        for status in 200, 406:
+            self.call("master", "forgetBackup", status, directory="/backup", volumes="1-3")
+
     def lost_server(self) -> None:
         call = self.call
         call("master", "assign", collection="lost", replication="000", dataNode=NODES[2], writableVolumeCount=1)
@@ -242,7 +249,7 @@ class Tour:
         call("master", "startBalance", 202)
 
     def run(self) -> None:
-        for part in self.files, self.jobs, self.shards, self.reports, self.lost_server:
+        for part in self.files, self.jobs, self.shards, self.reports, self.backups, self.lost_server:
             part()
         if self.unvisited:
             fail(f"the tour does not call {sorted(self.unvisited)}")

@@ -1004,6 +1004,54 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /vol/backup:
+    post:
+      operationId: reportBackup
+      tags: [volumes]
+      summary: Record the result of a backup that has just ended
+      x-permission: {master: admin}
+      parameters:
+        - $ref: "#/components/parameters/backupDirectory"
+        - $ref: "#/components/parameters/backupVolumes"
+        - $ref: "#/components/parameters/backupCollection"
+        - {name: run, in: query, required: true, description: A random text. A repeated report counts once., schema: {type: string}}
+        - {name: host, in: query, description: The machine that made the backup., schema: {type: string}}
+        - {name: seconds, in: query, description: How long the run took., schema: {type: integer, format: int64, minimum: 0}}
+        - {name: error, in: query, description: Why the run was not complete. The first 400 characters are kept., schema: {type: string}}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The result is stored.
+          content: {application/json: {schema: {$ref: "#/components/schemas/BackupDirectory"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406":
+          description: The masters have no room for another schedule.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
+  /vol/backup/forget:
+    post:
+      operationId: forgetBackup
+      tags: [volumes]
+      summary: Stop reporting a backup
+      x-permission: {master: admin}
+      parameters:
+        - $ref: "#/components/parameters/backupDirectory"
+        - $ref: "#/components/parameters/backupVolumes"
+        - $ref: "#/components/parameters/backupCollection"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The backup is forgotten.
+          content: {application/json: {schema: {$ref: "#/components/schemas/BackupDirectory"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "406":
+          description: No such backup is known.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /collection/info:
     x-any-method: true
     get:
@@ -1535,6 +1583,9 @@ components:
       required: true
       description: The file name for `Content-Disposition`, in place of the stored one.
       schema: {type: string}
+    backupDirectory: {name: directory, in: query, required: true, description: The absolute path of the backup., schema: {type: string}}
+    backupVolumes: {name: volumes, in: query, description: "The ids to which the backup is limited, such as `3,5-7`.", schema: {type: string}}
+    backupCollection: {name: collection, in: query, description: The collection to which the backup is limited., schema: {type: string}}
     pretty: {name: pretty, in: query, description: Any value but the empty one indents the JSON., schema: {type: string}}
     count:
       name: count
@@ -2147,6 +2198,12 @@ components:
         topologyId: {type: string, description: The cluster id.}
         version: {type: string, description: The version of the master that made the report.}
         mirror: {$ref: "#/components/schemas/MirrorStatus"}
+        lastBackup: {$ref: "#/components/schemas/ReportedBackup"}
+        backups:
+          type: array
+          items: {$ref: "#/components/schemas/ReportedBackup"}
+          description: >-
+            Absent if no backup is known. `lastBackup` is the newest complete one of the whole cluster, or else of any part.
         troubles:
           type: array
           items: {$ref: "#/components/schemas/Trouble"}
@@ -2871,6 +2928,28 @@ components:
       required: [rule]
       properties:
         rule: {$ref: "#/components/schemas/Rule"}
+
+    BackupDirectory:
+      type: object
+      required: [directory]
+      properties:
+        directory: {type: string}
+
+    ReportedBackup:
+      type: object
+      required: [directory, host, state, lastRun, failures]
+      properties:
+        directory: {type: string}
+        volumes: {type: string, description: The ids to which the backup is limited.}
+        collection: {type: string, description: The collection to which the backup is limited.}
+        host: {type: string, description: The machine of the last run.}
+        state: {type: string, description: "`ok`, `failed`, `failing` or `stopped`. The last two make the cluster unhealthy."}
+        lastRun: {type: integer, format: int64, description: When the last run ended in Unix seconds.}
+        lastComplete: {type: integer, format: int64, description: When the last complete run began in Unix seconds.}
+        ageSeconds: {type: integer, format: int64, description: The time since `lastComplete`.}
+        intervalSeconds: {type: integer, format: int64, description: The longest recent time between the runs of a schedule.}
+        failures: {type: integer, format: int64, description: The runs that have failed in a row.}
+        error: {type: string, description: Why the last run was not complete.}
 
     ForgottenServer:
       type: object

@@ -161,6 +161,8 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
+            "backup-advice": "Tests/System/backup_advice.py",
+            "backup-reports": "Tests/System/backup_reports.py --only failing,limits,secure",
             "browsers": "Tests/System/browsers.py --only tokens,proxies,outages",
             "trees": "TREE_FILES=300 Tests/System/trees.py",
             "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
@@ -194,7 +196,7 @@ def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
+              if path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
@@ -230,6 +232,7 @@ def system() -> list[Step]:
             "upgrade-check-0.2": f"OLD_WEED=$(tools/dev/build-release {CATALOG_RELEASE}) Tests/System/upgrade-check --has-catalog"}),
         *process_checks(binary, ("release", "recent-releases"), {
             "file_systems": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
+            "backup_reports": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/backup_reports.py",
             "upgrade": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
             "upgrade-0.3": f"OLD_WEED=$(tools/dev/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
         Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),

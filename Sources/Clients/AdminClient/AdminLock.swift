@@ -85,7 +85,8 @@ extension AdminSession {
         )
     }
 
-    private static var hostName: String {
+    /// The name of this machine, for messages elsewhere.
+    package static var hostName: String {
         var name = [CChar](repeating: 0, count: 256)
         guard unsafe gethostname(&name, name.count - 1) == 0 else { return "unknown host" }
         return String(

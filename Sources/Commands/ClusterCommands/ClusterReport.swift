@@ -59,6 +59,12 @@ struct ClusterReport: Decodable {
         var lagSeconds: Double?
     }
 
+    struct Backup: Decodable {
+        var directory: String
+        var volumes, collection: String?
+        var ageSeconds: Int64?
+    }
+
     var isLeader: Bool
     var troubles: [HealthIssue]
     var masters: [Master]
@@ -72,6 +78,8 @@ struct ClusterReport: Decodable {
     var freeBytes: UInt64?
     var usable: [UsableSpace]?
     var mirror: Site?
+    var lastBackup: Backup?
+    var backups: [Backup]?
 
     /// Formats a Unix time as an age, or returns an empty string for `nil`.
     private static func ago(_ time: Int64?) -> String {
@@ -120,6 +128,14 @@ struct ClusterReport: Decodable {
             var status = MirrorStatus()
             status.lag = mirror.lagSeconds.map { .seconds($0) }
             lines.append("Mirror:          \(mirror.role), lag \(status.lagText)")
+        }
+        if let lastBackup, let age = lastBackup.ageSeconds {
+            let isWhole = lastBackup.volumes == nil && lastBackup.collection == nil
+            lines.append(
+                "Last backup:     \(Quantity.time(age)) ago, to \(lastBackup.directory)"
+                    + (isWhole ? "" : ", of some volumes only"))
+        } else if backups != nil {
+            lines.append("Last backup:     none is complete")
         }
         if !isHealthy, let copies, !copies.isEmpty {
             lines.append("Configured:      \(CopyCount.configured(copies))")

@@ -90,7 +90,8 @@ struct MasterHandler: RequestHandler {
         case .status, .volumeStatus, .volumeGrow, .volumeVacuum, .collectionDelete, .collectionInfo,
             .replicas, .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job,
             .jobStop, .jobs,
-            .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules:
+            .forgetServer, .volumeAccept, .ids, .placement, .plan, .rule, .rules, .backup,
+            .forgetBackup:
             withParameters(request, exchange) { parameters in
                 logChange(route, parameters, request, exchange)
                 admin.administer(route, parameters, request, exchange)

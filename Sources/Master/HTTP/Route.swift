@@ -9,7 +9,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
     case directories
     case move, moveStop, moves, drain, drainStop, drains, balance
     case job, jobStop, jobs, replicas, forgetServer
-    case ids, placement, plan
+    case ids, placement, plan, backup, forgetBackup
     case collectionDelete, collectionInfo, rule, rules
     case submit, delete
     case clusterStatus, clusterReport, clusterHealth, health, ready
@@ -40,7 +40,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .rule,
-            .rules, .clusterReport:
+            .rules, .clusterReport, .backup, .forgetBackup:
             .leader
         case .clusterStatus, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
@@ -63,7 +63,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
     func isAdminChange(isReading: Bool, isDryRun: @autoclosure () -> Bool) -> Bool {
         switch self {
         case .volumeGrow, .volumeVacuum, .volumeAccept, .collectionDelete: true
-        case .move, .moveStop, .drain, .drainStop, .balance, .jobStop, .forgetServer, .ids:
+        case .move, .moveStop, .drain, .drainStop, .balance, .jobStop, .forgetServer, .ids, .backup,
+            .forgetBackup:
             !isReading
         case .job, .rule: !isReading && !isDryRun()
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .submit,
@@ -80,7 +81,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .rule, .rules:
+            .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .rule, .rules, .backup,
+            .forgetBackup:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
             .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
@@ -119,6 +121,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         ("/vol/job", .job), ("/vol/job/stop", .jobStop), ("/vol/jobs", .jobs),
         ("/vol/replicas", .replicas), ("/vol/server/forget", .forgetServer),
         ("/vol/ids", .ids), ("/vol/placement", .placement), ("/vol/plan", .plan),
+        ("/vol/backup", .backup), ("/vol/backup/forget", .forgetBackup),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
         ("/col/rule", .rule), ("/col/rules", .rules),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),

@@ -35,7 +35,7 @@ struct LeaderState {
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a new list of active drains is being committed; other updates of the list must wait.
-    var isChangingDrains = false
+    var isChangingTable = false
     /// The volumes whose ``LegacyMembership`` entry the leader has yet to check against the
     /// catalog.
     ///

@@ -1,4 +1,4 @@
-import Allocation
+package import Allocation
 import Cluster
 import Model
 import Synchronization
@@ -15,13 +15,8 @@ extension MasterCore {
     /// Starts or stops draining a server or directory, and returns once the change is committed.
     func setDrained(_ marks: [DirectoryID], _ isDrained: Bool) async throws(PeerError) {
         let lost = PeerError(.failed, "this master lost leadership: try again")
-        guard let (term, before) = await beginChangeOfDrains() else { throw lost }
-        defer {
-            change { shared in
-                if shared.leader?.term == term { shared.leader?.isChangingDrains = false }
-                shared.stateVersion += 1
-            }
-        }
+        guard let (term, before) = await beginChangeOfTable() else { throw lost }
+        defer { endChangeOfTable(term) }
         let drains = (isDrained ? Set(before).union(marks) : Set(before).subtracting(marks))
             .sorted()
         guard drains != before else { return }
@@ -33,20 +28,41 @@ extension MasterCore {
         change { if $0.leader?.term == term { $0.topology.setDrained(drains) } }
     }
 
-    /// Waits for exclusive access to the list of drains, and returns the term and the list.
+    /// Replaces a note with what `body` makes of it, and returns once the change is committed.
+    package func changeNote(
+        _ note: MasterNote, _ body: ([UInt8]) throws(Refusal) -> [UInt8]
+    ) async throws(Refusal) {
+        guard let (term, _) = await beginChangeOfTable() else { throw .lostLeadership }
+        defer { endChangeOfTable(term) }
+        let bytes = try body(note.bytes(in: consensus.state))
+        do throws(ProposalError) {
+            _ = try await consensus.propose(note.command(writing: bytes))
+        } catch {
+            throw Refusal(503, "\(error)")
+        }
+    }
+
+    private func endChangeOfTable(_ term: LeaderTerm) {
+        change { shared in
+            if shared.leader?.term == term { shared.leader?.isChangingTable = false }
+            shared.stateVersion += 1
+        }
+    }
+
+    /// Waits for exclusive access to the drains and notes, and returns the term and the drains.
     ///
-    /// Each change commits the whole list, so concurrent changes would overwrite each other.
-    private func beginChangeOfDrains() async -> (LeaderTerm, [DirectoryID])? {
+    /// Each change commits a whole entry, so concurrent changes would overwrite each other.
+    private func beginChangeOfTable() async -> (LeaderTerm, [DirectoryID])? {
         while isLeading, !Task.isCancelled {
             let begun = shared.withLock { shared -> (LeaderTerm, [DirectoryID])? in
-                guard let term = shared.leader?.term, shared.leader?.isChangingDrains == false
+                guard let term = shared.leader?.term, shared.leader?.isChangingTable == false
                 else { return nil }
-                shared.leader?.isChangingDrains = true
+                shared.leader?.isChangingTable = true
                 return (term, shared.topology.drains)
             }
             if let begun { return begun }
             await shared.stateChanged.wait(within: nil) {
-                shared.withLock { $0.leader?.isChangingDrains != true }
+                shared.withLock { $0.leader?.isChangingTable != true }
             }
         }
         return nil

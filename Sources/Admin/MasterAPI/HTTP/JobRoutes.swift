@@ -47,6 +47,8 @@ struct JobRoutes {
         case .jobStop: return .object("job", try stopJob(parameters), pretty: pretty)
         case .jobs: return .list("jobs", try jobs(parameters), pretty: pretty)
         case .ids: return try await restores.ids(parameters, isWriting: isWriting)
+        case .backup: return try await BackupRoutes(core: core).report(parameters)
+        case .forgetBackup: return try await BackupRoutes(core: core).forget(parameters)
         case .rules:
             return .list("rules", try RuleRoutes(core: core).list(parameters), pretty: pretty)
         case .rule:

@@ -48,6 +48,7 @@ struct ClusterReport {
                 }
                 guard let leader = cluster.leader else { return }
                 leader.write(peers, to: &$0)
+                BackupHealth(core).write(to: &$0)
                 ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication)
                     .write(to: &$0)
             }

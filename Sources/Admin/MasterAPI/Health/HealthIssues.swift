@@ -96,9 +96,10 @@ struct HealthIssues {
             leader, master: core.advertised, view.masters.raftStatus.catalogBlockers)
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
         let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses + mirror
+        let backups = BackupHealth(core).issues(master: core.advertised)
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
-            return silentMasters(view.masters) + [leader.view.warmUp] + told
+            return silentMasters(view.masters) + [leader.view.warmUp] + told + backups
         }
         let first =
             silentMasters(view.masters)
@@ -115,9 +116,10 @@ struct HealthIssues {
         let forecasts = SpaceForecast(history: leader.view.history).issues(
             ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication).usable
         )
-        let all =
+        var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
+        all += backups
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 

@@ -66,6 +66,7 @@ package struct MasterMetrics: Sendable {
         Self.write(leader.view.scheduler, to: &text)
         RuleSurvey(leader.view).write(to: &text)
         MirrorHealth(leader.view)?.write(to: &text)
+        BackupHealth(core).write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."
         ) {

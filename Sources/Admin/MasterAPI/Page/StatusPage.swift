@@ -62,6 +62,7 @@ enum StatusPage {
                 leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, topology, on: &page)
             for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
+            page.facts += BackupHealth(core).facts
             page.summary += lookup(core)
             if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
                 page.verdict = "All volumes are in SeaweedFS's shards"

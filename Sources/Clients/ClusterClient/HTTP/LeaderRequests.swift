@@ -150,14 +150,19 @@ extension ClusterClient {
     ) async throws(ClientFailure) -> Found? {
         let (response, master) = try await send("GET", path, parameters)
         if !namesMaster, response.status == 406 { throw ClientFailure(response.errorMessage) }
-        // Older releases of SeaweedFS serve their status page for every unknown path.
-        let isPage = response.head.header("content-type")?.hasPrefix("text/html") == true
-        if response.status == 404 || response.status == 200 && isPage { return nil }
+        if response.isUnknownRoute { return nil }
         return try response.require(type, from: master, at: path)
     }
 }
 
 extension ClusterClient.Response {
+    /// Whether the master does not serve the requested path.
+    package var isUnknownRoute: Bool {
+        // Older releases of SeaweedFS serve their status page for every unknown path.
+        let isPage = head.header("content-type")?.hasPrefix("text/html") == true
+        return status == 404 || status == 200 && isPage
+    }
+
     package func require<Found: Decodable>(
         _ type: Found.Type, from master: String, at path: String
     ) throws(ClientFailure) -> Found {

@@ -13,6 +13,8 @@ package struct MasterStatus: Sendable, Decodable {
     package let isLeader: Bool?
     /// The leader's address, or `nil` if there is no leader.
     package let leader: String?
+    /// The addresses of the other masters, or `nil` if there are none.
+    package let peers: [String]?
     /// The conditions that the master is waiting for, one message each.
     package let waiting: [String]?
 
@@ -22,6 +24,7 @@ package struct MasterStatus: Sendable, Decodable {
         case topologyEpoch = "TopologyEpoch"
         case isLeader = "IsLeader"
         case leader = "Leader"
+        case peers = "Peers"
         case waiting = "Waiting"
     }
 

@@ -5,26 +5,39 @@ internal import PeerCalls
 internal import RPC
 package import ReplicaControl
 package import VolumeCopy
+internal import Synchronization
 internal import WireMessages
 
 /// A running weed or SeaweedFS cluster, as the source of a backup.
 package struct RemoteSource: BackupSource {
+    /// How long volume servers get to report to a new leader that cannot say when they have.
+    private static let reconnectTime = Duration.seconds(20)
+
     private let cluster: AdminSession
     private let access: CatalogAccess
     private let console: any Console
+    private let tenure: Tenure
 
     package init(_ cluster: AdminSession, console: any Console) async throws(ClientFailure) {
-        (self.cluster, self.console) = (cluster, console)
-        access = try await cluster.catalogAccess()
+        self.cluster = cluster
+        self.console = console
+        tenure = Tenure(cluster.leader)
+        access = try await cluster.outlastingElections { try await cluster.catalogAccess() }
     }
 
     package var name: String { cluster.leader.http }
 
     package var hasCatalog: Bool { access == .available }
 
-    package func topologyID() async throws -> String { try await cluster.topologyID() }
+    package func topologyID() async throws -> String {
+        try await cluster.outlastingElections { try await cluster.topologyID() }
+    }
 
     package func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
+        try await cluster.outlastingElections { try await list(scope) }
+    }
+
+    private func list(_ scope: VolumeScope) async throws -> SourceVolumes {
         let shortfall = access == .absent ? nil : try await cluster.mirrorShortfall()
         let found = try await cluster.inventory(
             collection: scope.collection, scope.ids, isExhaustive: true,
@@ -37,7 +50,9 @@ package struct RemoteSource: BackupSource {
     }
 
     package func issuedIDs() async throws -> IssuedIDs {
-        try await cluster.client.find(IssuedIDs.self, at: "/vol/ids") ?? IssuedIDs()
+        try await cluster.outlastingElections {
+            try await cluster.client.find(IssuedIDs.self, at: "/vol/ids") ?? IssuedIDs()
+        }
     }
 
     package func rules() async throws -> [CollectionRule]? {
@@ -45,16 +60,38 @@ package struct RemoteSource: BackupSource {
             console.notice(
                 "the rules of collections are not saved, because the leader runs with -disableHttp")
         }
-        return try await cluster.rules()?.map(\.rule)
+        return try await cluster.outlastingElections { try await cluster.rules()?.map(\.rule) }
     }
 
     package func leaderTime() async -> StatedTime? {
-        let response = try? await cluster.ask(MasterPb_Seaweed.getMasterConfiguration, .init())
+        let response = try? await cluster.outlastingElections {
+            try await cluster.ask(MasterPb_Seaweed.getMasterConfiguration, .init())
+        }
         if let time = response.flatMap({ StatedTime($0) }) { return time }
         return (try? await cluster.ask(MasterPb_Seaweed.ping, .init())).flatMap { StatedTime($0) }
     }
 
     package func members(of id: VolumeID) async throws -> VolumeMembers? {
+        try await cluster.outlastingElections { () async throws -> VolumeMembers? in
+            var members = try await knownMembers(of: id)
+            func isAbsent() -> Bool {
+                members?.nodes.isEmpty != false && members?.isDeleted != true
+            }
+            guard isAbsent() else { return members }
+            // A new leader knows no replica until its server has reconnected.
+            guard access != .available else {
+                try await cluster.awaitWarmUp()
+                return try await knownMembers(of: id)
+            }
+            while isAbsent(), tenure.age(of: cluster.leader) < RemoteSource.reconnectTime {
+                try await Task.sleep(for: ClusterClient.pause)
+                members = try await knownMembers(of: id)
+            }
+            return members
+        }
+    }
+
+    private func knownMembers(of id: VolumeID) async throws -> VolumeMembers? {
         guard access == .available else {
             guard let volume = try await cluster.volumes([id]).first else { return nil }
             // Lookups leave out the replicas that the leader knows to be stale.
@@ -116,5 +153,20 @@ package struct RemoteSource: BackupSource {
         transfer.bytesPerSecond = bytesPerSecond
         transfer.onProgress = onProgress
         return transfer
+    }
+}
+
+/// Notices when the leader changes during a run.
+private final class Tenure: Sendable {
+    private let state: Mutex<(leader: PeerAddress, since: ContinuousClock.Instant?)>
+
+    init(_ leader: PeerAddress) { state = Mutex((leader, nil)) }
+
+    /// Returns how long ago `leader` was first seen; the run's first leader counts as old.
+    func age(of leader: PeerAddress) -> Duration {
+        state.withLock { state in
+            if state.leader != leader { state = (leader, .now) }
+            return state.since.map { .now - $0 } ?? .seconds(Int32.max)
+        }
     }
 }

@@ -35,6 +35,13 @@ package struct Generation: Codable, Sendable {
     /// Whether the run finished with a complete backup of every volume in its scope.
     package var isComplete: Bool { finished != nil && failed == [] && gap == nil }
 
+    /// Why a finished run is not complete, or `nil` if it is.
+    package var shortfall: String? {
+        guard !isComplete else { return nil }
+        guard let failed, !failed.isEmpty else { return gap ?? "it was not finished" }
+        return "\(Quantity.count(failed.count, "volume")) not backed up whole: \(failed.ranges)"
+    }
+
     var names: [VolumeName] { volumes.compactMap { VolumeName(baseName: $0) } }
 }
 

@@ -8,6 +8,7 @@ internal import Glibc
 internal import Model
 internal import Platform
 internal import Sockets
+internal import Synchronization
 
 /// `weed backup`: copies a running cluster's volumes to a directory.
 ///
@@ -20,8 +21,12 @@ struct BackupCommand: Previewable {
             weed backup -dir=/backup -collection=pics -generations=30 -limitMBps=50
 
             Each run makes a generation, and copies only what was appended since the last one. An \
-            interrupted run is continued. It exits with 1 if a volume was not backed up whole.
-            """, commands: BackupInspection.commands + [RestoreCommand.command.alias(from: "weed")],
+            interrupted run is continued. It exits with 1 if a volume was not backed up whole. \
+            The leader is told the result, and `weed status` shows it.
+            """,
+        commands: BackupInspection.commands + [
+            ForgetBackupCommand.command, RestoreCommand.command.alias(from: "weed"),
+        ],
         DryRun.option(BackupCommand.init))
 
     let masters: MasterList
@@ -113,27 +118,48 @@ struct BackupCommand: Previewable {
             let metrics = BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded)
             try OutputPath.write(metrics.text, to: metricsFile, flag: "metricsFile")
         }
+        let running = Mutex<BackupReporter?>(nil)
         InterruptCleanup.install {
             do { try writeMetrics(false) } catch { Terminal.error("weed: \(error)") }
+            running.withLock { $0 }?.reportInterruption()
+        }
+        let masters = self.masters.withPeers()
+        let reporter = BackupReporter(masters, directory: self.directory, scope: options.scope)
+        running.withLock { $0 = reporter }
+        let outcomes = Outcomes(output)
+        func backUp() throws -> Generation {
+            try AdminSession.with(masters) { cluster async throws(CommandFailure) in
+                try await CommandFailure.catching {
+                    try await BackupRun.perform(
+                        from: RemoteSource(cluster, console: .terminal), to: directory, options,
+                        report: outcomes.report)
+                }
+            }
         }
         ReadOnlyHint.warn(about: [self.directory])
         SettingFlags.warnOfVariables(for: ["replication", "ttl"])
-        let result = Result {
+        let made = Result { () throws -> Generation in
             // As root, switch to the directory's owner. Otherwise this run would create files that
             // the owner's later runs could not change.
             guard geteuid() == 0, let (user, path) = directory.owner else {
-                return try backUp(to: directory, options)
+                return try backUp()
             }
             guard user.user == 0 || !directory.hasRootOwnedFiles else {
                 Terminal.error(
                     "weed: parts of \(directory.path) belong to root: `chown -R` it to user \(user.user)"
                 )
-                return try backUp(to: directory, options)
+                return try backUp()
             }
             // Load the TLS keys first, because the owner may be unable to read them.
             for endpoint in [TLSEndpoint.httpClient, .grpcClient] { _ = endpoint.policy }
-            return try user.impersonating(in: path) { try backUp(to: directory, options) }
+            return try user.impersonating(in: path) { try backUp() }
         }
+        running.withLock { $0 = nil }
+        switch made {
+        case .success(let generation): reporter.report(error: generation.shortfall)
+        case .failure(let error): reporter.report(error: "\(error)")
+        }
+        let result = Result { try conclude(made.get(), outcomes, options.scope) }
         let metrics = Result { try writeMetrics((try? result.get()) != nil) }
         if case .failure = result, case .failure(let error) = metrics {
             Terminal.error("weed: \(error)")
@@ -142,16 +168,10 @@ struct BackupCommand: Previewable {
         try metrics.get()
     }
 
-    private func backUp(to directory: BackupDirectory, _ options: BackupOptions) throws {
-        let outcomes = Outcomes(output)
-        let generation = try AdminSession.with(masters) {
-            cluster async throws(CommandFailure) in
-            try await CommandFailure.catching {
-                try await BackupRun.perform(
-                    from: RemoteSource(cluster, console: .terminal), to: directory, options,
-                    report: outcomes.report)
-            }
-        }
+    /// Prints the result of a finished run, and throws unless its generation is complete.
+    private func conclude(_ generation: Generation, _ outcomes: Outcomes, _ scope: VolumeScope)
+        throws
+    {
         let incomplete = generation.gap.map {
             "generation \(generation.number) is incomplete: \($0)"
         }
@@ -162,7 +182,7 @@ struct BackupCommand: Previewable {
         }
         if let incomplete { throw CommandFailure(incomplete) }
         guard output == .text else { return }
-        let scope = options.scope.isEverything ? "" : " (only: \(options.scope))"
-        Terminal.out(Terminal.line("generation \(generation.number) is complete\(scope)"))
+        let selection = scope.isEverything ? "" : " (only: \(scope))"
+        Terminal.out(Terminal.line("generation \(generation.number) is complete\(selection)"))
     }
 }

@@ -1,0 +1,120 @@
+import Allocation
+import Master
+import Metrics
+import Model
+import Pages
+import Platform
+import ReplicaControl
+
+/// Presents the backups among a cluster's health issues, key figures and metrics.
+struct BackupHealth {
+    let all: BackupSchedules
+    let now: UInt64
+
+    private func age(of time: UInt64) -> UInt64 { BackupSchedule.age(of: time, at: now) }
+
+    private func ago(_ time: UInt64) -> String {
+        "\(Quantity.time(Int64(clamping: age(of: time)))) ago"
+    }
+
+    func issues(master: String) -> [HealthIssue] {
+        all.schedules.filter { !$0.hasLapsed(at: now) }.compactMap { issue(of: $0, master: master) }
+    }
+
+    private func issue(of schedule: BackupSchedule, master: String) -> HealthIssue? {
+        let state = schedule.state(at: now)
+        let subject = "backup to \(schedule.name.text)"
+        let title: String
+        switch state {
+        case .ok: return nil
+        case .failed: title = "The last \(subject) has failed"
+        case .failing: title = "The \(subject) has failed \(schedule.failures) times in a row"
+        case .stopped: title = "The scheduled \(subject) has stopped running"
+        }
+        let last = schedule.last
+        let reasons = [
+            "last run \(ago(last.ended)) on \(last.host)" + (last.error.map { ": \($0)" } ?? ""),
+            schedule.completeAt.map { "last complete run \(ago($0))" } ?? "no run was complete",
+        ]
+        let flags = "\(schedule.name.flags) -master=\(master.shellWord)"
+        let check = state == .stopped ? "its timer" : "its output for the cause"
+        return HealthIssue(
+            state.needsAttention ? .attention : .note, title, reasons: reasons,
+            remedy:
+                "On that machine, check \(check), and run it again: `weed backup \(flags)`. If it "
+                + "is no longer wanted, `weed backup forget \(flags)` ends this report and deletes "
+                + "no backup.")
+    }
+
+    var facts: [(String, String)] {
+        guard !all.schedules.isEmpty else { return [] }
+        guard let newest = all.newest, let time = newest.completeAt else {
+            return [("Last complete backup", "none")]
+        }
+        return [
+            ("Last complete backup", ago(time) + (newest.name.isWholeCluster ? "" : ", partial"))
+        ]
+    }
+
+    func write(to json: inout JSONWriter) {
+        guard !all.schedules.isEmpty else { return }
+        if let newest = all.newest { json.object("lastBackup") { write(newest, to: &$0) } }
+        json.array("backups") { json in
+            for schedule in all.schedules { json.object { write(schedule, to: &$0) } }
+        }
+    }
+
+    private func write(_ schedule: BackupSchedule, to json: inout JSONWriter) {
+        json.field("directory", schedule.name.directory)
+        if let volumes = schedule.name.volumes { json.field("volumes", volumes) }
+        if let collection = schedule.name.collection { json.field("collection", collection) }
+        json.field("host", schedule.last.host)
+        json.field("state", schedule.state(at: now).rawValue)
+        json.field("lastRun", schedule.last.ended)
+        if let time = schedule.completeAt {
+            json.field("lastComplete", time)
+            json.field("ageSeconds", age(of: time))
+        }
+        if let interval = schedule.interval { json.field("intervalSeconds", interval) }
+        json.field("failures", schedule.failures)
+        if let error = schedule.last.error { json.field("error", error) }
+    }
+
+    func write(to text: inout MetricsText) {
+        guard !all.schedules.isEmpty else { return }
+        func gauge(_ name: String, _ help: String, _ value: (BackupSchedule) -> UInt64?) {
+            text.gauge(name, help) { values in
+                for schedule in all.schedules {
+                    guard let number = value(schedule) else { continue }
+                    // Prometheus treats an empty label as absent.
+                    let collection = schedule.name.collection.map { $0.isEmpty ? "(none)" : $0 }
+                    values.add(
+                        [
+                            "dir": schedule.name.directory, "volume": schedule.name.volumes ?? "",
+                            "collection": collection ?? "",
+                        ], number)
+                }
+            }
+        }
+        gauge("weed_cluster_backup_age_seconds", "Time since the last complete backup began.") {
+            $0.completeAt.map { age(of: $0) }
+        }
+        gauge("weed_cluster_backup_failures", "Number of runs that have failed in a row.") {
+            UInt64($0.failures)
+        }
+        gauge(
+            "weed_cluster_backup_failing",
+            "1 if the backup keeps failing or has stopped, otherwise 0."
+        ) { $0.state(at: now).needsAttention ? 1 : 0 }
+    }
+}
+
+extension BackupHealth {
+    init(_ core: MasterCore) {
+        // With -disableHttp no run can report, so every schedule would seem to have stopped.
+        let note = MasterNote.backups.bytes(in: core.replicatedState)
+        self.init(
+            all: BackupSchedules(note: core.configuration.disableHTTP ? [] : note),
+            now: WallClock.seconds)
+    }
+}

@@ -1,0 +1,107 @@
+import Model
+
+/// The recent runs of `weed backup` with one directory and one selection of volumes.
+///
+/// Nobody declares a schedule. It is recognized by its regular runs, so that it can be missed when
+/// it stops, while a backup that was made once cannot. All times are Unix seconds on the leader.
+struct BackupSchedule: Codable, Sendable, Equatable {
+    /// What identifies a schedule; the host does not, because a container has a new one each time.
+    struct Name: Codable, Sendable, Equatable {
+        var directory: String
+        /// The selected ids as in `-volumeId`, and the selected collection.
+        var volumes, collection: String?
+
+        var isWholeCluster: Bool { volumes == nil && collection == nil }
+
+        /// The flags with which `weed backup` selects this schedule.
+        var flags: String {
+            [
+                "-dir=\(directory.shellWord)", volumes.map { "-volumeId=\($0.shellWord)" },
+                collection.map { "-collection=\($0.shellWord)" },
+            ].compactMap(\.self).joined(separator: " ")
+        }
+
+        /// The directory, and the selection if there is one.
+        var text: String {
+            let parts = [
+                volumes.map { "volumes \($0)" }, collection.map { "collection \"\($0)\"" },
+            ].compactMap(\.self)
+            return directory + (parts.isEmpty ? "" : " (only \(parts.joined(separator: " in ")))")
+        }
+    }
+
+    struct Run: Codable, Sendable, Equatable {
+        /// A random text, by which a repeated report is counted once.
+        var id: String
+        var host: String
+        var started, ended: UInt64
+        /// Why the run made no complete generation; `nil` if it did.
+        var error: String?
+    }
+
+    enum State: String {
+        case ok, failed, failing, stopped
+
+        var needsAttention: Bool { self == .failing || self == .stopped }
+    }
+
+    /// Runs that follow each other more closely count as one for the interval, as retries do.
+    private static let shortestInterval: UInt64 = 50 * 60
+    /// The number of starts that are kept, which covers the weekend of a daily schedule.
+    private static let startLimit = 9
+    /// How long the failures of a backup without a schedule are reported.
+    private static let oneOffSeconds: UInt64 = 7 * 86_400
+
+    let name: Name
+    private(set) var last: Run
+    /// When the last complete run began; the backup has every earlier change.
+    private(set) var completeAt: UInt64?
+    /// The number of runs that have failed since then.
+    private(set) var failures: UInt32 = 0
+    private var starts: [UInt64] = []
+    /// Whether three runs have ever followed each other at similar intervals.
+    private(set) var isRegular = false
+
+    init(_ name: Name, first run: Run) {
+        self.name = name
+        last = run
+        count(run)
+    }
+
+    mutating func add(_ run: Run) {
+        guard run.id != last.id else { return }
+        last = run
+        count(run)
+    }
+
+    private mutating func count(_ run: Run) {
+        failures = run.error == nil ? 0 : min(failures, .max - 1) + 1
+        if run.error == nil { completeAt = run.started }
+        // A clock that was ahead must not hide the runs after its correction.
+        starts.removeAll { $0 > run.ended }
+        if let previous = starts.last, run.started < previous + Self.shortestInterval { return }
+        starts = (starts + [run.started]).suffix(Self.startLimit)
+        let recent = gaps.suffix(2).sorted()
+        if recent.count == 2, recent[1] <= recent[0] + recent[0] / 2 { isRegular = true }
+    }
+
+    private var gaps: [UInt64] { zip(starts, starts.dropFirst()).map { Self.age(of: $0, at: $1) } }
+
+    /// The longest recent time between two runs; `nil` unless the runs are regular.
+    var interval: UInt64? { isRegular ? gaps.max() : nil }
+
+    static func age(of time: UInt64, at now: UInt64) -> UInt64 { now - min(now, time) }
+
+    func state(at now: UInt64) -> State {
+        let silence = Self.age(of: last.ended, at: now)
+        // One run may be missed, and the next may take an hour longer than the last.
+        if let interval, silence > 2 * interval + 3600 { return .stopped }
+        guard failures > 0 else { return .ok }
+        return failures > 1 && !hasLapsed(at: now) ? .failing : .failed
+    }
+
+    /// Whether this was a one-off backup, so long ago that its failure is no longer reported.
+    func hasLapsed(at now: UInt64) -> Bool {
+        !isRegular && Self.age(of: last.ended, at: now) > Self.oneOffSeconds
+    }
+}

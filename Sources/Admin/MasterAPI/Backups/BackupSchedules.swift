@@ -1,0 +1,59 @@
+import Allocation
+import FoundationEssentials
+import Master
+import Model
+
+/// All backups that the masters know, as stored in ``MasterNote/backups``.
+struct BackupSchedules: Codable, Sendable, Equatable {
+    /// The maximum number of schedules, including one-off backups.
+    static let limit = 32
+
+    private(set) var schedules: [BackupSchedule] = []
+
+    /// Decodes a note; one that is unreadable counts as empty, and the next report replaces it.
+    init(note: [UInt8]) {
+        if let stored = try? JSONDecoder().decode(Self.self, from: Data(note)) { self = stored }
+    }
+
+    var note: [UInt8] {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return schedules.isEmpty ? [] : Array((try? encoder.encode(self)) ?? Data())
+    }
+
+    /// The newest complete backup of the whole cluster, or else of any part of it.
+    var newest: BackupSchedule? {
+        let complete = schedules.filter { $0.completeAt != nil }
+        let whole = complete.filter(\.name.isWholeCluster)
+        return (whole.isEmpty ? complete : whole).max { $0.completeAt ?? 0 < $1.completeAt ?? 0 }
+    }
+
+    /// Records a run, and drops the oldest one-off backups if there is no room.
+    mutating func add(_ run: BackupSchedule.Run, to name: BackupSchedule.Name) throws(Refusal) {
+        if let index = schedules.firstIndex(where: { $0.name == name }) {
+            schedules[index].add(run)
+        } else {
+            schedules.append(BackupSchedule(name, first: run))
+        }
+        while schedules.count > Self.limit || note.count > MasterNote.sizeLimit {
+            let kept = [name, newest?.name]
+            let spare = schedules.filter { !$0.isRegular && !kept.contains($0.name) }
+            // Dropping a regular schedule would hide that it has stopped.
+            guard let oldest = spare.min(by: { $0.last.ended < $1.last.ended }) else {
+                throw Refusal(
+                    406,
+                    "the masters have no room for another backup schedule: remove one with "
+                        + "`weed backup forget`")
+            }
+            schedules.removeAll { $0.name == oldest.name }
+        }
+    }
+
+    mutating func forget(_ name: BackupSchedule.Name) throws(Refusal) {
+        guard schedules.contains(where: { $0.name == name }) else {
+            let known = schedules.isEmpty ? "none" : schedules.map(\.name.flags).listed(Self.limit)
+            throw Refusal(406, "no backup to \(name.text) is known; the leader knows: \(known)")
+        }
+        schedules.removeAll { $0.name == name }
+    }
+}

@@ -1,0 +1,50 @@
+internal import AdminClient
+internal import Backup
+internal import ClusterClient
+internal import CommandSupport
+internal import Flags
+internal import Model
+internal import ReplicaControl
+
+/// `weed backup forget`: removes a backup from the leader's reports.
+struct ForgetBackupCommand: Runnable {
+    static let command = Command(
+        "forget", "Stop reporting a backup that is no longer made. Deletes no backup.",
+        details: """
+            weed backup forget -dir=/backup
+            weed backup forget -dir=/backup -collection=pics
+
+            Give the directory and the volumes as the backup did; `weed status` shows the whole \
+            command. The directory need not exist. Its next run, if any, is reported again.
+            """
+    ) { ForgetBackupCommand($0) }
+
+    let admin: AdminFlags
+    let directory: String
+    let scope: ScopeFlags
+
+    init(_ flags: FlagReader) {
+        directory = flags.path("dir", default: ".", "The backup directory.")
+        admin = AdminFlags(flags)
+        scope = ScopeFlags(flags)
+    }
+
+    func check() throws {
+        guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
+        _ = try scope.scope()
+    }
+
+    func run() throws {
+        let name = BackupReporter.name(directory: directory, scope: try scope.scope())
+        try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            guard try await cluster.postToLeader("/vol/backup/forget", name) else {
+                throw CommandFailure(
+                    "\(cluster.leader.http) keeps no record of backups: it runs an earlier release, "
+                        + "SeaweedFS, or with -disableHttp")
+            }
+        }
+        var json = JSONWriter(pretty: true)
+        json.object { for (field, value) in name { $0.field(field, value) } }
+        Terminal.out(admin.format == .json ? json.text : Terminal.line("\(directory): forgotten"))
+    }
+}
