@@ -50,7 +50,11 @@ enum Verdict {
         {
             return false
         }
-        return standby.time(of: old).map { time + tolerance > $0 } ?? false
+        // A time that such a copy has kept can still lie a little in the future of a slow standby.
+        guard let copiedAt = standby.time(of: old) else {
+            return old.lastSecond > 0 && old.appendTime > 0
+        }
+        return time + tolerance > copiedAt
     }
 }
 
