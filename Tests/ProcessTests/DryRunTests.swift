@@ -96,6 +96,7 @@ import Testing
             try preview(
                 "mirror resolve", "\(peer) -keep -dir=\(root)/kept", says: "not part of a mirror",
                 code: 1)
+            try preview("mirror refill", peer, says: "not part of a mirror", code: 1)
             try preview("mirror detach", "", says: "nothing would be changed")
         }
         try run("volume mark -readonly 1")

@@ -195,9 +195,13 @@ final class SiteView: Sendable {
         state.withLock { $0.overview.unreadableVolumes.contains(id) }
     }
 
-    /// The largest key among the site's files, or `nil` unless every volume tells.
-    var largestKey: NeedleKey? {
-        guard gap == nil, state.withLock({ $0.overview.state.role != .none }) else { return nil }
+    /// Reads the largest key of each volume, and returns the largest of those below `limit`.
+    ///
+    /// The result is `nil` unless every volume tells its key.
+    func readLargestKey(below limit: NeedleKey = .max) async -> NeedleKey? {
+        guard (try? await describe()) != nil else { return nil }
+        await pollServers()
+        guard gap == nil else { return nil }
         var largest: NeedleKey = 0
         for id in volumes {
             switch holding(of: id, ignoringCopies: true) {
@@ -206,7 +210,7 @@ final class SiteView: Sendable {
             case .open(_, let replicas):
                 for replica in replicas {
                     guard let key = replica.entry.maxKey else { return nil }
-                    largest = max(largest, key)
+                    if key < limit { largest = max(largest, key) }
                 }
             }
         }

@@ -54,8 +54,8 @@ struct RefillCommand: Previewable {
         let available = Set(plan.available)
         let copied =
             switch plan.status.state.role {
-            case .standby: "forgotten, so that `weed mirror run` copies it again"
-            case .fenced: "forgotten, and copied again after `weed mirror resolve`"
+            case .standby: "forgotten, so that the mirror process copies it again"
+            case .fenced: "forgotten, and copied again once this site is the standby"
             case .primary, .none:
                 "copied back from \(other.name), which "
                     + (plan.status.lag == nil

@@ -177,6 +177,8 @@ package struct SiteKeeper: Sendable {
         case (.follow(let isResolved), .fenced):
             new.state.role = .standby
             if isResolved { new.baselineAt = now.wallMicros }
+        // A promotion is repeated only to complete the note.
+        case (.promote(old.generation, _), .primary): break
         case (.promote(let generation, let isPlanned), _)
         where old.role != .primary && generation > old.generation && generation % 2 == old.side:
             if isPlanned, old.role == .standby,

@@ -129,7 +129,7 @@ package final class SiteMemory: Sendable {
             status.findings.problems = [
                 .init(
                     .noProcess,
-                    "no mirror process reaches this site: check `weed mirror run` and the link")
+                    "no mirror process reaches this site: check that it runs, and the link")
             ]
         }
         return status

@@ -88,9 +88,10 @@ struct VolumeResolver {
         let wins: Bool
         if !isFenced {
             guard isDisputed else { return nil }
-            wins = other == nil || other?.cookie == state.cookie
+            // What a primary has in a volume that it was just given comes from its clients.
+            wins = isWhole ? theirs[key] == nil : other == nil || other?.cookie == state.cookie
         } else if isWhole || isAfter(mine.time(of: state), history.ownSince) {
-            if file != nil, options.keeps, mayBeDeleted(state, mine, theirs) {
+            if file != nil, options.keeps, mayBeDeleted(key, on: theirs) {
                 if !isAfter(mine.time(of: state), history.copiedUpTo) { return .saved }
                 if options.choice == .keepUploads { return .uncertain }
             }
@@ -112,17 +113,12 @@ struct VolumeResolver {
     }
 
     /// Returns whether a file may have reached the primary, whose delete of it has left no tombstone.
-    private func mayBeDeleted(_ file: PeerReadReply.Key, _ mine: KeyStates, _ theirs: KeyStates)
-        -> Bool
-    {
-        guard !isWhole, theirs[file.key] == nil, let rewrittenAt = theirs.tombstonesSince
-        else { return false }
-        if let promotedAt = history.primarySince, rewrittenAt < promotedAt { return false }
-        if let largest = history.keyAtPromotion { return file.key <= largest }
-        guard let time = mine.time(of: file), let promotedAt = history.primarySince else {
-            return true
+    private func mayBeDeleted(_ key: NeedleKey, on theirs: KeyStates) -> Bool {
+        guard !isWhole, theirs[key] == nil, let rewrittenAt = theirs.tombstonesSince else {
+            return false
         }
-        return time < promotedAt + Verdict.tolerance
+        if let promotedAt = history.primarySince, rewrittenAt < promotedAt { return false }
+        return key <= history.keyAtPromotion ?? .max
     }
 
     private func resolve(_ keys: [NeedleKey]) async throws(StepError) -> FileCopier.Outcome {

@@ -85,19 +85,21 @@ package struct SiteRoles: Sendable {
     /// Makes the site the primary without asking its partner.
     package func force() async throws(StepError) {
         let view = SiteView(site, environment)
-        _ = try? await view.describe()
-        await view.pollServers()
-        try await reach(.primary) { state in
-            var request = SiteRequest(
-                .promote(state.nextGeneration(), isPlanned: false), expecting: state)
-            request.largestKey = view.largestKey
-            return request
-        }
+        let before = await view.readLargestKey()
+        try await reach(.primary) { .promote($0.nextGeneration(), isPlanned: false) }
+        // Copies may have arrived until the servers learned of the promotion.
+        guard let before, let state = try? await site.describe().state, state.role == .primary,
+            let after = await view.readLargestKey(below: state.firstKey)
+        else { return }
+        var request = SiteRequest(.promote(state.generation, isPlanned: false), expecting: state)
+        request.largestKey = max(before, after)
+        // Without the key, `resolve` only saves more files instead of copying them.
+        try? await site.change(request)
     }
 
     /// Makes the site an independent cluster.
     package func detach() async throws(StepError) {
-        try await reach(.none) { SiteRequest(.detach, expecting: $0) }
+        try await reach(.none) { _ in .detach }
     }
 
     /// Returns the volumes that an operator has marked read-only, which take no copies.
@@ -109,12 +111,14 @@ package struct SiteRoles: Sendable {
             .sorted()
     }
 
-    private func reach(_ role: SiteState.Role, by request: (SiteState) -> SiteRequest)
+    private func reach(_ role: SiteState.Role, by change: (SiteState) -> SiteRequest.Change)
         async throws(StepError)
     {
         try await environment.retrying(for: Self.patience) { () throws(StepError) in
             let state = try await site.describe().state
-            if state.role != role { try await site.change(request(state)) }
+            if state.role != role {
+                try await site.change(SiteRequest(change(state), expecting: state))
+            }
         }
         await awaitServers()
     }

@@ -1,4 +1,5 @@
 import Allocation
+import Mirror
 import Model
 import ReplicaControl
 
@@ -32,7 +33,9 @@ struct MirrorFaults {
         let chosen = Fault.allCases.filter { $0 != .switchover && world.chance(60) }
         let lasting = chosen.filter { $0 != .deletedVolume }
         switch world.seed % 4 {
-        case 0: try disturb(for: 30, chosen)
+        case 0:
+            try disturb(for: 30, chosen)
+            if world.chance(50) { try loseDisks() }
         case 1:
             try disturb(
                 for: 30, chosen + Array(repeating: .switchover, count: 1 + chosen.count / 2))
@@ -43,7 +46,7 @@ struct MirrorFaults {
         if mirror.primary == nil,
             let fenced = mirror.sites.first(where: { $0.state.role == .fenced })
         {
-            try mirror.perform { try await mirror.switchover(to: fenced) }
+            try MirrorOperator(mirror).followStatus(of: fenced)
         }
         try converge()
         guard let standby = mirror.primary.map(mirror.partner) else { return }
@@ -61,7 +64,28 @@ struct MirrorFaults {
         try mirror.force(mirror.b)
         try disturb(for: 8, faults)
         try calm()
-        try mirror.resolve(mirror.a, keeps: world.chance(80))
+        try mirror.wait(for: "the fence") { mirror.a.status?.state.role == .fenced }
+        try settle(mirror.a)
+    }
+
+    /// Mostly follows the first printed remedy, and otherwise makes one of the other choices.
+    private func settle(_ site: SimulatedSite) throws {
+        guard world.chance(30) else { return try MirrorOperator(mirror).followStatus(of: site) }
+        try mirror.resolve(site, world.chance(50) ? .keep : .discard)
+    }
+
+    private func loseDisks() throws {
+        try calm()
+        try converge()
+        guard let primary = mirror.primary else { return }
+        try mirror.loseDisks(of: world.chance(70) ? primary : mirror.partner(of: primary)) {
+            // A delete of a file that has not come back yet gets 404, so only uploads go on.
+            for _ in 0..<10 {
+                world.timeline.after(world.pick(1...2000) * millisecond) {
+                    sendChange(to: primary, mayDelete: false)
+                }
+            }
+        }
     }
 
     private func rollBack(_ faults: [Fault]) throws {
@@ -81,7 +105,7 @@ struct MirrorFaults {
             let standby = mirror.primary.map(mirror.partner)
         else { return }
         mirror.count(world.seed % 4 == 3 ? "disputes after a rollback" : "needless disputes")
-        try mirror.resolve(standby, keeps: world.chance(60))
+        try settle(standby)
         try mirror.awaitSync()
     }
 
@@ -105,7 +129,7 @@ struct MirrorFaults {
         }
     }
 
-    private func sendChange(to site: SimulatedSite) {
+    private func sendChange(to site: SimulatedSite, mayDelete: Bool = true) {
         let catalog = site.world.register.catalog
         guard let id = world.pick(from: site.liveVolumes.filter { catalog[$0]?.stage != .creating })
         else { return }
@@ -119,7 +143,7 @@ struct MirrorFaults {
                     || mirror.ledger.contents(of: file, on: site).contains { $0 != nil })
         }
         if known.count > 2, world.chance(85), let file = world.pick(from: known) {
-            mirror.send(file, to: site, isDelete: world.chance(30))
+            mirror.send(file, to: site, isDelete: mayDelete && world.chance(30))
         } else if let file = mirror.assign(in: id, on: site) {
             mirror.send(file, to: site)
         }

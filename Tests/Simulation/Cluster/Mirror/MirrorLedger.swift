@@ -25,6 +25,8 @@ final class FileVersion: @unchecked Sendable {
     var isReleased = false
     /// Whether a copy of it may still arrive, which its sender has given up.
     var isStray = false
+    /// Whether it is a delete that has found its file.
+    var hasRemovedFile = false
 
     init(_ number: Int, _ file: FileID, isDelete: Bool, on site: SimulatedSite) {
         (self.number, self.file, self.isDelete, self.site, began) = (
@@ -44,6 +46,8 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     var deletedVolumes: Set<VolumeID> = []
     /// Whether the sites have had two histories, so that a file has no last change.
     var hasSplit = false
+    /// The primary on which the command that runs now must neither delete nor revive a file.
+    var guardedSite: SimulatedSite?
     var assignedKeys: Set<NeedleKey> = []
     private var unsynced: [FileVersion] = []
 
@@ -124,11 +128,30 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     func checkCopy(of key: NeedleKey, in volume: Volume, over old: FileVersion?) {
         let new = version(of: key, in: volume)
         mirror.count(new == nil ? "copied deletes" : "copied files")
+        if let site = guardedSite,
+            site.world.servers(with: volume.id).contains(where: { $0.volumes[volume.id] === volume }
+            )
+        {
+            checkAdvisedCopy(over: old, by: new, on: site)
+        }
         if let old, old !== new { checkDestruction(of: old, by: new) }
         guard let new, !volume.info.ttl.isNone, let state = try? volume.keyState(key),
             state.appendTime > new.writtenAt + 1_000_000_000
         else { return }
         mirror.fail(1, "the copy of version \(new.number) outlives its original")
+    }
+
+    /// Invariant 7: the advised way back deletes no file on the primary, and undoes none of its deletes.
+    private func checkAdvisedCopy(
+        over old: FileVersion?, by new: FileVersion?, on site: SimulatedSite
+    ) {
+        if let old, new == nil { mirror.fail(7, "the advice deletes \(describe(old.file))") }
+        guard old == nil, let new,
+            let last = histories[new.file]?.last(where: { $0.site == site.name }),
+            last.hasRemovedFile,
+            last.acknowledgedAt != nil
+        else { return }
+        mirror.fail(7, "the advice revives \(describe(new.file))")
     }
 
     func checkDeletion(of id: VolumeID, on site: SimulatedSite) {

@@ -18,8 +18,13 @@ enum MirrorPlant: CaseIterable {
     case otherCookieReplaces, sameKeyBands
     case followsWithoutResolve, resolveIgnoresSync
     case copyRestartsTTL, deleteTakesChunks
+    case adviceAppliesDeletes, vacuumKeepsTombstones, promotionForgetsKeys, refillIgnoresDeletion
 
     private static let forever = Duration.seconds(1_000_000)
+
+    func rewrite(_ command: inout [String]) {
+        if self == .adviceAppliesDeletes { command.replace(["-keepUploads"], with: ["-keep"]) }
+    }
 
     func rewrite(_ directive: Directive) -> Directive? {
         guard case .activate(var activation) = directive.action else { return nil }
@@ -54,6 +59,9 @@ enum MirrorPlant: CaseIterable {
                 CatalogEntry(
                     volume: $0, collection: "", ttl: .none, condition: .deleted, members: [])
             }
+        case .promotionForgetsKeys: overview.keyAtPromotion = 0
+        case .refillIgnoresDeletion:
+            overview.rows.entries.removeAll { $0.condition == .deleted }
         case .followsWithoutResolve: overview.status.isPlanned = true
         case .resolveIgnoresSync where site.mirror.isResolving: overview.status.lag = nil
         default: break
@@ -74,6 +82,7 @@ enum MirrorPlant: CaseIterable {
                     key: $0, fingerprint: 0, appendTime: reply.clock, isDeleted: true,
                     isDamaged: false)
             }
+        case .vacuumKeepsTombstones: reply.keepsTombstonesFor = Self.forever
         case .absenceNeverDeletes: reply.currentFor = .zero
         case .continuitySurvivesRestart: reply.currentFor = Self.forever
         case .otherCookieReplaces: for index in reply.keys.indices { reply.keys[index].cookie = 0 }

@@ -1,4 +1,5 @@
 import Allocation
+import Mirror
 import Model
 import ReplicaControl
 import Synchronization
@@ -15,7 +16,7 @@ import Testing
         guard outcome.coverage.counts["seeds"] ?? 0 >= 24 else { return }
         for name in [
             "copied deletes", "switchovers among faults", "disputes after a rollback",
-            "resolved as copied",
+            "resolved as copied", "followed advice to resolve", "followed advice to refill",
         ] {
             #expect(outcome.coverage.counts[name] ?? 0 > 0, "\(name)")
         }
@@ -91,7 +92,7 @@ import Testing
             m.a.world.machines[0].start()
             m.startProcess()
             try m.expect(!m.awaitSync(allowingDispute: true))
-            try m.resolve(m.b, keeps: false)
+            try m.resolve(m.b, .discard)
             try m.awaitSync()
         }
     }
@@ -244,6 +245,94 @@ import Testing
             try m.resolve(m.a)
             try m.awaitSync()
             try m.expect(m.hasLastVersion(of: unshipped) && m.hasLastVersion(of: files[1]))
+        }
+    }
+
+    @Test func theAdvisedWayBackDeletesAndRevivesNothing() {
+        play(catching: [
+            .adviceAppliesDeletes: 7, .vacuumKeepsTombstones: 7, .promotionForgetsKeys: 7,
+        ]) { m, files in
+            // A volume that cannot be copied holds the lag, while the other one's files arrive.
+            m.b.replication = 3
+            let blocked = try m.perform { try await m.createVolume(on: m.a, 0) }
+            try m.change(try #require(m.assign(in: blocked, on: m.a)), on: m.a)
+            try m.run(for: 8 * second)
+            let copied = try m.upload(to: m.a)
+            try m.run(for: 2 * second)
+            m.a.cutUntil = .max
+            m.b.replication = 0
+            let unshipped = try m.upload(to: m.a)
+            try m.change(files[0], on: m.a, isDelete: true)
+            try m.force(m.b)
+            try m.deleteAndVacuum(copied, on: m.b)
+            m.a.cutUntil = 0
+            try m.run(for: 10 * second)
+            try MirrorOperator(m).followStatus(of: m.a)
+            try m.awaitSync()
+            try m.expect(m.hasLastVersion(of: unshipped))
+            try m.expect(m.world.coverage.counts["resolved as uncertain"] == 1)
+            try m.expect(m.world.coverage.counts["resolved as unapplied"] == 1)
+        }
+    }
+
+    @Test func theAdvisedWayBackCopiesAnUploadThatALaterOneHasPassed() {
+        play(catching: [:]) { m, _ in
+            let slow = try #require(m.assign(in: 1, on: m.a))
+            try m.upload(to: m.a)
+            try m.awaitSync()
+            m.a.cutUntil = .max
+            try m.change(slow, on: m.a)
+            try m.force(m.b)
+            m.a.cutUntil = 0
+            try m.run(for: 10 * second)
+            try MirrorOperator(m).followStatus(of: m.a)
+            try m.awaitSync()
+            try m.expect(m.hasLastVersion(of: slow))
+        }
+    }
+
+    @Test func aRefillBringsBackNoDeletedVolume() {
+        play(catching: [.refillIgnoresDeletion: 7]) { m, files in
+            let doomed = try m.perform { try await m.createVolume(on: m.a, 0) }
+            try m.change(try #require(m.assign(in: doomed, on: m.a)), on: m.a)
+            try m.perform { try await m.createVolume(on: m.a, 0) }
+            try m.awaitSync()
+            m.killProcesses()
+            m.ledger.deletedVolumes.insert(doomed)
+            try m.expect(m.a.world.submit(.delete, doomed))
+            try m.run(for: 10 * second)
+            try m.loseDisks(of: m.a) { m.world.timeline.after(5 * second) { m.startProcess() } }
+            try m.expect(files.allSatisfy(m.hasLastVersion))
+        }
+    }
+
+    @Test func aStandbyRemembersDeletedVolumesWithoutItsPrimary() {
+        play(catching: [:]) { m, _ in
+            m.ledger.deletedVolumes.insert(1)
+            try m.expect(m.a.world.submit(.delete, 1))
+            try m.run(for: 2 * second)
+            m.a.cutUntil = .max
+            m.killProcesses()
+            m.b.world.elect(after: millisecond)
+            m.startProcess()
+            try m.run(for: 20 * second)
+            try m.expect(m.b.status?.findings.deletedVolumes == [1])
+            try m.expect(m.b.status?.partner?.masterList == "A:9333")
+        }
+    }
+
+    @Test func aSlowStandbyDisputesNoOverwriteOfAFileWithATTL() {
+        play(ttl: TimeToLive(minutes: 600), catching: [:]) { m, files in
+            for machine in m.b.world.machines { machine.clockOffset = -120 * second }
+            try m.change(files[0], on: m.a)
+            try m.awaitSync()
+            m.killProcesses()
+            m.a.world.machines[0].crash()
+            m.a.world.machines[0].start()
+            try m.run(for: 5 * second)
+            try m.change(files[0], on: m.a)
+            m.startProcess()
+            try m.expect(m.awaitSync(allowingDispute: true))
         }
     }
 

@@ -188,12 +188,16 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     }
 
     /// Resolves a site; only the files that a dry run has listed may be discarded.
-    func resolve(_ site: SimulatedSite, keeps: Bool = true) throws {
+    func resolve(_ site: SimulatedSite, _ choice: Resolver.Choice = .keep, volumes: [VolumeID] = [])
+        throws
+    {
+        let keeps = choice != .discard
         (isResolving, ledger.hasSplit) = (true, true)
         defer { isResolving = false }
         for isDryRun in keeps ? [false] : [true, false] {
             let summary = try perform { [self] in
-                var options = Resolver.Options(keeps ? .keep : .discard)
+                var options = Resolver.Options(choice)
+                options.volumes = volumes
                 options.isDryRun = isDryRun
                 var resolver = Resolver(
                     site, primary: partner(of: site), options, output: ledger, self)
@@ -204,6 +208,34 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         guard let split = split.take(), keeps else { return }
         ledger.checkResolution(
             on: partner(of: site), syncedAt: split.syncedAt, forcedAt: split.forcedAt)
+    }
+
+    /// Replaces all disks of a site that is in sync, and follows the advice for its lost volumes.
+    ///
+    /// `meanwhile` runs just before the advice is followed, and may send changes for two seconds.
+    func loseDisks(of site: SimulatedSite, meanwhile: () -> Void = {}) throws {
+        let lost = site.liveVolumes
+        let deleted = ledger.deletedVolumes.subtracting(lost).sorted()
+        // No lag can be true between the loss and the round that sees it.
+        let hadSplit = exchange(&ledger.hasSplit, with: true)
+        for machine in site.world.machines {
+            machine.wipe()
+            machine.start()
+        }
+        try run(for: 4 * second)
+        meanwhile()
+        // The deleted volumes stand for an operator who gives a range of ids.
+        try MirrorOperator(self).followRefill(of: (lost + deleted).sorted(), on: site)
+        try run(for: 2 * second)
+        try wait(for: "all changes to end") { ledger.versions.reversed().allSatisfy(\.hasEnded) }
+        if site === primary {
+            if site.liveVolumes.contains(where: deleted.contains) {
+                fail(7, "a deleted volume is back")
+            }
+            if !hadSplit { ledger.check(site, asOf: .max, invariant: 3) }
+        }
+        try awaitSync()
+        ledger.hasSplit = hadSplit
     }
 
     /// Waits until the lag covers this moment; returns `false` if a dispute is allowed and lasts instead.
@@ -244,10 +276,12 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
             site.world.machines, site.world.register, ledger.assignedKeys
         )
         let first = ledger.versions.count
+        let note = site.note
         for machine in machines { machine.takeBackup() }
         return { [self] in
             for version in ledger.versions[first...] { version.isLost = true }
             ledger.assignedKeys = keys
+            site.note = note
             for machine in machines {
                 machine.backup.map(machine.restore)
                 machine.start()

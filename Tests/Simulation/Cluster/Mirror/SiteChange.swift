@@ -62,6 +62,7 @@ struct SiteChange: Change {
             case .client(let version) where version.isDelete:
                 volume.delete(key, cookie: version.file.cookie) {
                     result.value = $0.map { _ in }
+                    if before != nil { version.hasRemovedFile = true }
                     if case .failure(.notFound) = $0 { result.value = .success(()) }
                 }
             case .client(let version):
