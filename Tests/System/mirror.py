@@ -151,7 +151,7 @@ def manual(lab, files):
     listed = lab.offline(*listing)
     check(all(fid in listed for fid in [*unshipped, both, deleted]) and not (lab.base / "resolved").exists(), f"the dry run says {listed}")
     lab.mirror("resolve", a, "-discard", code=1, says="6 files and 1 delete")
-    lab.offline(*resolve, says="5 files copied")
+    lab.offline(*[word.replace("-keepUploads", "-keep") for word in resolve], says="5 files copied")
     check([path.read_bytes() for path in lab.base.glob(f"resolved/conflicts/{both}*")] == [loser], "the losing version is not saved")
     check(any(lab.base.glob(f"resolved/replaced/{deleted}*")), "the deleted file is not saved")
     files.read_all()
@@ -242,11 +242,11 @@ def lost_disks(lab, files):
     lab.synced(lab.b, files)
     lab.b.destroy(lab.b.servers[0]), lab.b.add(1)
     lab.b.run("status", code=1, says="The other site")
-    lab.b.run("volume forget", volume)
+    lab.b.run("mirror refill", volume)
     lab.synced(lab.b, files)
     lab.a.destroy(server := lab.a.servers[0]), server.directory.mkdir(), lab.a.join(server)
     with lab.recorded("A site has lost a disk") as section:
-        section.wait(1, "The other site"), section.run(), section.run(), section.wait(says="is healthy")
+        section.wait(1, "The other site"), section.run(), section.wait(says="is healthy")
     files.read_all(), lab.synced(lab.b, files)
 
 
