@@ -162,6 +162,7 @@ class Tour:
         manifest = {"name": "a.txt", "mime": "text/plain", "size": 4, "chunks": [{"fid": fid, "offset": 0, "size": 4}]}
         call("volume", "uploadFile", 201, body=json.dumps(manifest).encode(), fid=f"{fid}_1", cm="true")
         assert call("volume", "readFile", fid=f"{fid}_1") == b"text"
+        assert len(call("volume", "listLiveFiles", volume=volume, onlyChunked="true")["files"]) == 1
         call("master", "getVolumePage", id=volume)
         call("master", "getFilePage", fid=fid)
         call("volume", "preflight", fid=fid)

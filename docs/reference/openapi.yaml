@@ -521,6 +521,36 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
         "503": {$ref: "#/components/responses/Busy"}
 
+  /live:
+    x-any-method: true
+    get:
+      operationId: listLiveFiles
+      tags: [files]
+      summary: List the ids of the files in a local replica
+      description: Only metadata is read. A page covers `limit` keys, and may be empty.
+      x-permission: {volume: admin}
+      servers: [{url: http://127.0.0.1:8080}]
+      parameters:
+        - {name: volume, in: query, required: true, description: The volume., schema: {$ref: "#/components/schemas/VolumeId"}}
+        - {name: from, in: query, description: "The first key in decimal, such as the `next` of the previous page.", schema: {type: string}}
+        - {name: limit, in: query, description: The number of keys., schema: {type: integer, minimum: 1, maximum: 4096, default: 4096}}
+        - {name: onlyChunked, in: query, description: Lists only chunk manifests., schema: {type: boolean, default: false}}
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200": {description: One page., content: {application/json: {schema: {$ref: "#/components/schemas/LiveFiles"}}}}
+        "400": {description: A parameter is invalid., content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "404":
+          description: This server lacks the volume.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "500":
+          description: The volume cannot be read.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "503":
+          description: The disk is overloaded.
+          headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+
   /deleted:
     x-any-method: true
     get:
@@ -2138,6 +2168,22 @@ components:
         size: {type: integer, format: int64, description: The stored size in bytes.}
         appendedAt: {type: integer, format: int64, description: "When this version was written, in Unix nanoseconds."}
         chunks: {type: integer, format: int64, description: The number of its chunks that had been deleted.}
+
+    LiveFiles:
+      type: object
+      required: [files, isIncomplete]
+      properties:
+        files: {type: array, items: {$ref: "#/components/schemas/LiveFile"}}
+        isIncomplete: {type: boolean, description: Whether damage may hide a file.}
+        next: {type: string, description: The `from` of the next page. The last page has none.}
+
+    LiveFile:
+      type: object
+      required: [fid, isChunked, isDamaged]
+      properties:
+        fid: {$ref: "#/components/schemas/FileId"}
+        isChunked: {type: boolean, description: Whether the file is a chunk manifest.}
+        isDamaged: {type: boolean, description: Whether the file's data is known to be damaged in this replica.}
 
     DeletedFiles:
       type: object
