@@ -19,6 +19,7 @@ import remedy_table
 from cells import check
 from ledger import Ledger, follow, printed_commands
 from local_cluster import run_scenarios
+from mirror import Sites
 from procedures import Example
 from remedy_table import form
 
@@ -127,8 +128,8 @@ def discarded_after_restore(lab, ledger):
         given_up = restore_and_return(lab, ledger)
         remedy = lab.follow("volume delete -yes -node")
         found = lab.end(ledger, given_up)
-    count = int(re.search(r"the only copy of (\d+) file", remedy)[1])
-    check(len(found.lost | found.stale) <= count, f"the remedy counted {count} files, and these differ: {found}")
+    count = int(re.search(r"changes to (\d+) file", remedy)[1])
+    check(len(found.lost | found.stale | found.revived) <= count, f"the remedy counted {count} files, and these differ: {found}")
 
 
 def given_up(lab, ledger):
@@ -139,6 +140,27 @@ def given_up(lab, ledger):
         check(lab.end(ledger, files_of(ledger)).lost, "the volume is still served")
         lab.join(lab.third)
         lab.end(ledger)
+
+
+def forgotten_on_primary(lab, ledger):
+    """After a forget, the mirror no longer blames the volume's missing replicas."""
+    sites = Sites(lab.weed, lab.base / "sites", lab.timeout)
+    lab.cleanups.callback(sites.close)
+    sites.a.start(1)
+    sites.b.start(1)
+    ledger.cluster = sites.a
+    ledger.upload(10)
+    sites.follow("-maxLag=5s")
+    sites.await_sync(sites.b)
+    sites.a.destroy(sites.a.servers[0])
+    sites.a.add(1)
+
+    def causes():
+        return [problem for problem in sites.a.state().get("problems") or [] if problem["kind"] == "unavailable"]
+
+    sites.wait("the cause", causes)
+    follow(sites.a, lab.command(sites.a.run("status", code=1), "volume forget"))
+    sites.wait("the end of the cause", lambda: not causes())
 
 
 def many_lost_volumes(lab, _):
@@ -377,6 +399,7 @@ def vacuum_under_deletes(lab, ledger):
 
 if __name__ == "__main__":
     run_scenarios("remedies", __doc__, [
-        table, server_down, too_few_servers, merged_after_restore, discarded_after_restore, given_up, many_lost_volumes, old_disk,
+        table, server_down, too_few_servers, merged_after_restore, discarded_after_restore, given_up, forgotten_on_primary,
+        many_lost_volumes, old_disk,
         stale_replica, deleted_volume, damaged_file, lost_part, different_replicas, restarted_replica, unopenable_replica, dead_master,
         reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, lost_thin_replicas, raised_rule, vacuum_under_deletes], Operator, Ledger)

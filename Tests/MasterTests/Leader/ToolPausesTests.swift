@@ -1,4 +1,5 @@
 import Cluster
+import Pages
 import Testing
 
 @testable import Master
@@ -34,5 +35,14 @@ import Testing
                 "shell", token: lease.token, time: lease.time, client: "a", message: "", now: time)
         }
         #expect(locks.status("shell", now: 10 * second)?.since == 5 * second)
+    }
+
+    @Test func theNoteNamesTheCommandThatHoldsTheLock() throws {
+        var locks = AdminLocks()
+        _ = try locks.lease(
+            "shell", token: 0, time: 0, client: "a", message: "weed volume grow", now: second)
+        let note = try #require(ToolPauses().issues(locks, now: second).first)
+        #expect(note.reasons == ["a holds the admin lock for weed volume grow"])
+        #expect(!note.remedy.contains("SeaweedFS"))
     }
 }

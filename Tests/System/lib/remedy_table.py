@@ -41,4 +41,5 @@ def forms_in(source: str) -> Iterator[str]:
 def printable() -> dict[str, str]:
     """Maps the forms that servers can print to a file that has each."""
     paths = [path for path in (ROOT / "Sources").rglob("*.swift") if not any(map(path.is_relative_to, CLIENT_SOURCES))]
-    return {found: path.name for path in paths for found in forms_in(path.read_text())}
+    # The mirror's own page lists its commands.
+    return {found: path.name for path in paths for found in forms_in(path.read_text()) if not found.startswith("mirror")}

@@ -86,12 +86,12 @@ extension Advice {
                 "Before you restore to \(incomplete.map(\.url).listed(5)), replace the missing disk "
                     + "or take it out of `-dir`, and restart the server")
         }
-        if view.topology.catalog.site.state.role != .none {
+        if let mirror = view.mirror {
             let all = named(volumes, .lost)
             options.insert(
-                "The other site has newer copies than any backup. To use those, if the disks are lost for "
-                    + "good, run \(command("volume forget \(all)")), "
-                    + "and follow \"A site has lost a disk\" in the manual", at: 0)
+                "If the disks are lost for good, take the volumes from the other site\(all.remark), "
+                    + "which is newer than any backup: "
+                    + MirrorAdvice(mirror, master: master).refill(all.ids), at: 0)
         }
         if case let tiered = volumes.filter(\.set.isTiered), let first = tiered.first {
             options.append(
@@ -192,8 +192,8 @@ extension Advice {
             return
                 "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
         }
-        return "\(lack) Add one if you can. "
-            + shared.offer("Otherwise go on with the servers that are there")
+        return "\(lack) Add one. "
+            + shared.offer("If you have no other, go on with the servers that are there")
             + ". Set \(setting) again when you have more."
     }
 

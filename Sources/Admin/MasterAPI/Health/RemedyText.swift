@@ -72,7 +72,7 @@ struct RemedyText {
         case .merge:
             return "takes over the state of \(uniqueFiles), and can bring back deleted ones"
         case .remove(_, .force, _), .discard:
-            return "deletes the replica, with the only copy of \(uniqueFiles)"
+            return "deletes the replica, and with it the only record of changes to \(uniqueFiles)"
         case .remove:
             return "deletes \(Quantity.count(volumes.count, "replica")) \(proof)"
         case .setReplication(let replication):

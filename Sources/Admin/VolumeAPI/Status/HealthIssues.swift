@@ -159,14 +159,15 @@ struct HealthIssues {
     private var lostData: HealthIssue? {
         let gaps = service.knownDamage.gaps(in: service.store.volumes)
         guard !gaps.isEmpty else { return nil }
-        // Only the leader knows whether another replica has the lost parts, which would make it
-        // harmful to accept their loss.
+        let ids = Set(gaps.map(\.volume.id)).sorted()
         return HealthIssue(
             .atRisk, "Parts of \(Quantity.count(gaps.count, "volume")) are unreadable",
             reasons: gaps.map(\.text).limited,
             remedy: "After a power cut these may be writes that were never acknowledged; otherwise "
-                + "check the disk. Files may be missing or outdated. The masters say whether another "
-                + "replica has them, and what to do if none has: `weed cluster status\(masterFlag)`"
+                + "check the disk. See first whether another replica has them: "
+                + "`weed cluster status\(masterFlag)`. If none has, accept that deleted and old files "
+                + "of \(Quantity.count(ids.count, "volume")) may return: `weed volume mark -writable "
+                + "-node=\(service.url.shellWord)\(masterFlag) \(ids.map(String.init).joined(separator: " "))`"
         )
     }
 

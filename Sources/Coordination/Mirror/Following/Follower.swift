@@ -33,6 +33,8 @@ struct Follower {
         var startedAt = Duration.zero
         var retryAt: Duration?
         var problem: (kind: MirrorFindings.Problem.Kind, text: String, since: Duration)?
+        /// Whether the last round found no replica on a site, and noted that as the problem.
+        var isUnavailable = false
         var comparedAt: Duration?
         var recheck = Follower.patience
         var deletedAt: Duration?
@@ -162,9 +164,13 @@ struct Follower {
     private mutating func settle(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
         let (now, deletedAt) = (round.startedAt, exchange(&watch.deletedAt, with: nil))
         let orphans = exchange(&watch.orphans, with: 0)
+        let wasUnavailable = exchange(&watch.isUnavailable, with: false)
+        // A volume that was forgotten gets no task whose success would clear its problem.
+        defer { if wasUnavailable, !watch.isUnavailable { watch.problem = nil } }
         switch (source.holding(of: id), standby.holding(of: id)) {
         case (.unavailable(_, let reason), _):
             watch.note(.unavailable, "volume \(id) on \(source.site.name) \(reason)", at: now)
+            watch.isUnavailable = true
             watch.orphans = orphans
         case (.deleted(let row), .open(let own, _)) where row.matches(own),
             (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
@@ -176,6 +182,7 @@ struct Follower {
             }
         case (_, .unavailable(_, let reason)):
             watch.note(.unavailable, "volume \(id) on \(standby.site.name) \(reason)", at: now)
+            watch.isUnavailable = true
             watch.orphans = orphans
         case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
             return follow(id, from: sources, to: targets, &watch, round)
