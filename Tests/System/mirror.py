@@ -184,6 +184,7 @@ def behind(lab, files):
         section.wait(1)
         lab.b.run(backup := "backup -dir=backup -metricsFile=backup.prom", code=1, says="standby is behind")
         check(last_complete_backup(lab.b) == 0, "the backup counts as complete")
+        lab.b.run("backup forget -dir=backup")
         lab.start_process()
         section.wait(says="is healthy")
     lab.synced(lab.b, files)
@@ -241,12 +242,12 @@ def lost_disks(lab, files):
     files.fill(volume, 5), files.delete_some(0.2)
     lab.synced(lab.b, files)
     lab.b.destroy(lab.b.servers[0]), lab.b.add(1)
-    lab.b.run("status", code=1, says="The other site")
+    lab.b.run("status", code=1, says="mirror refill")
     lab.b.run("mirror refill", volume)
     lab.synced(lab.b, files)
     lab.a.destroy(server := lab.a.servers[0]), server.directory.mkdir(), lab.a.join(server)
     with lab.recorded("A site has lost a disk") as section:
-        section.wait(1, "The other site"), section.run(), section.wait(says="is healthy")
+        section.wait(1, "mirror refill"), section.run(), section.wait(says="is healthy")
     files.read_all(), lab.synced(lab.b, files)
 
 

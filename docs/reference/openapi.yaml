@@ -2219,6 +2219,9 @@ components:
         lagSeconds: {type: number, nullable: true, description: The standby has every change that was acknowledged longer ago. Null until it has all volumes.}
         maxLagSeconds: {type: integer}
         isBehind: {type: boolean, description: The lag is unknown or above `maxLagSeconds`.}
+        peer: {type: string, description: "The other site's masters, with commas; absent until they are known."}
+        pendingBytes: {type: integer, description: About how many bytes the standby lacks.}
+        secondsLeft: {type: integer, description: How long those take at the rate of the last minute; absent while nothing is copied.}
         pendingVolumeCount: {type: integer, description: The number of volumes that are behind. Each list has at most 100.}
         pendingVolumes: {type: array, items: {type: integer}}
         deletedVolumes: {type: array, items: {type: integer}, description: These wait for `-keepDeleted`.}

@@ -44,12 +44,7 @@ struct PromotionNotes {
         case .fenced: return ["it lacks whatever the other site has changed as the primary"]
         case .standby: break
         }
-        var all = [
-            status.lag == nil
-                ? "its copy is unfinished, so it may lack any file"
-                : "it may lack the changes of the last \(status.lagText), so that such uploads are "
-                    + "missing and such deletes are undone"
-        ]
+        var all = ["it \(status.shortfall)"]
         if findings.damagedFiles > 0 {
             all.append(
                 "it lacks the latest version of \(Quantity.count(findings.damagedFiles, "file")) "

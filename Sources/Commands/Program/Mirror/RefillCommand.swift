@@ -56,11 +56,7 @@ struct RefillCommand: Previewable {
             switch plan.status.state.role {
             case .standby: "forgotten, so that the mirror process copies it again"
             case .fenced: "forgotten, and copied again once this site is the standby"
-            case .primary, .none:
-                "copied back from \(other.name), which "
-                    + (plan.status.lag == nil
-                        ? "may lack any file"
-                        : "has the changes until \(plan.status.lagText) ago or later")
+            case .primary, .none: "copied back from \(other.name), which \(plan.status.shortfall)"
             }
         return [
             (plan.available, copied),

@@ -52,9 +52,7 @@ package struct MirrorAdvice: Sendable {
         case .fenced:
             return "\(command) gives up the changes of \(volumes) that were never copied"
         case .primary, .none:
-            let time = status.lag == nil ? "an unknown time" : status.lagText
-            return "\(command) copies \(volumes) back as they were \(time) ago or later; "
-                + "an upload that the other site has missed is lost, and such a delete is undone"
+            return "\(command) copies the files of \(volumes) back; the standby \(status.shortfall)"
         }
     }
 

@@ -120,6 +120,14 @@ package struct MirrorStatus: Sendable {
             : Quantity.time(Int64(lagSeconds.rounded(.up)))
     }
 
+    /// What follows from the lag for whatever relies on the standby, as the predicate of a sentence.
+    package var shortfall: String {
+        lag == nil
+            ? "has an unfinished copy, so it may lack any file"
+            : "may lack the changes of the last \(lagText), so that such uploads are missing and "
+                + "such deletes are undone"
+    }
+
     package func write(to json: inout JSONWriter) {
         json.field("role", state.role.rawValue)
         json.field("generation", state.generation)
