@@ -8,12 +8,14 @@
     changed_file    -overwrite of a named file discards that file's version alone
     stale_replica   `volume accept` serves the replica that is in the way of a restore
     forgotten       an empty volume fails no backup, and another is restored or removed
+    refilled        -full resumes the backups of a volume that came back from a standby
     damaged_backup  -full makes a new copy
     reused_id       -full backs up a volume whose id another collection had, and the saved rules come back
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
+import contextlib
 import re
 import shutil
 import subprocess
@@ -25,7 +27,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
 from cells import check
 from ledger import Ledger, follow, printed_commands
-from local_cluster import run_scenarios
+from local_cluster import Cluster, run_scenarios
 
 # The space checks that every printed command quotes the directory.
 DIRECTORY = "-dir=my backup"
@@ -208,6 +210,33 @@ def forgotten(cluster, ledger):
     ledger.check()
 
 
+def refilled(cluster, ledger):
+    fids = spare(ledger, start(cluster, ledger)[:5])
+    cluster.grow("empty", "-count=1")
+    cluster.run("backup", DIRECTORY)
+    for fid in fids:
+        ledger.change(fid, None)
+    with contextlib.closing(Cluster(cluster.weed, cluster.base / "standby", cluster.timeout)) as standby:
+        standby.start(1)
+        standby.run("mirror follow", peer := f"-peer={cluster.masters[0].address}")
+        mirror = standby.spawn("mirror", "run", standby.master_flag, peer)
+        try:
+            standby.wait("the copy", lambda: not ledger.compare(standby) and standby.run("status"))
+        finally:
+            mirror.kill(), mirror.communicate()
+        (server,) = cluster.servers
+        cluster.destroy(server)
+        server.directory.mkdir()
+        cluster.join(server)
+        cluster.run("mirror refill -yes")
+    with ledger.traffic():
+        output = cluster.run("backup", DIRECTORY, code=1, says="skip that if the volume was copied back")
+        follow(cluster, printed_commands(output)[1], says="volume 1: full")
+        ledger.await_changes(10)
+        cluster.run("backup", DIRECTORY, says="is complete")
+    ledger.check()
+
+
 def damaged_backup(cluster, ledger):
     fids = spare(ledger, start(cluster, ledger)[:1])
     cluster.run("backup", DIRECTORY)
@@ -240,4 +269,4 @@ def reused_id(cluster, ledger):
 
 if __name__ == "__main__":
     run_scenarios("backup-advice", __doc__, [lost_volume, unreadable, rolled_back, vacuumed, changed_file, stale_replica, forgotten,
-                                             damaged_backup, reused_id], prepare=Ledger)
+                                             refilled, damaged_backup, reused_id], prepare=Ledger)
