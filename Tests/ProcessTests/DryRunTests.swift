@@ -142,6 +142,8 @@ import Testing
         try preview("benchmark", "-n=5 -list=\(root)/ids", says: "would get 5 files")
         try preview("backup", "-dir=\(root)/new -metricsFile=\(root)/prom", says: "in generation 1")
         try preview("backup", "\(backup) -generations=1 1-2", says: "generations to prune: 1")
+        try preview("backup forget", backup, says: "would be forgotten")
+        try preview("backup forget", "-dir=/none", says: "no such backup", code: 1)
         try preview("restore", "\(backup) -missing", says: "1 would be restored")
         try preview("restore", "\(backup) -collection=c", says: "would be created with 1 file")
         try preview("restore", "\(backup) \(deleted) \(lost)", says: "\(lost) would be restored")

@@ -241,9 +241,9 @@ extension Command {
                 "; did you mean \"\(near)\"?"
             } else {
                 "; available commands: \(known.joined(separator: ", "))"
+                    + (flags.advice["<command>"].map { ". \($0)" } ?? "")
             }
-        let other = flags.advice["<command>"].map { ". \($0)" } ?? ""
-        return UsageError("unknown command \(word.debugDescription)\(hint)\(other)")
+        return UsageError("unknown command \(word.debugDescription)\(hint)")
     }
 
     private func manual(_ words: ArraySlice<String>, path: String, _ columns: Int) -> String {

@@ -41,9 +41,9 @@ struct BackupHealth {
         return HealthIssue(
             state.needsAttention ? .attention : .note, title, reasons: reasons,
             remedy:
-                "On that machine, check \(check), and run it again: `weed backup \(flags)`. If it "
-                + "is no longer wanted, `weed backup forget \(flags)` ends this report and deletes "
-                + "no backup.")
+                "On that machine, check \(check), and run it again: `weed backup \(flags)`, which "
+                + "prunes as usual. If it is no longer wanted, `weed backup forget \(flags)` ends "
+                + "this report and deletes no backup.")
     }
 
     var facts: [(String, String)] {

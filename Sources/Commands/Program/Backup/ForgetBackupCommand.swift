@@ -1,13 +1,14 @@
 internal import AdminClient
 internal import Backup
 internal import ClusterClient
+internal import ClusterCommands
 internal import CommandSupport
 internal import Flags
 internal import Model
 internal import ReplicaControl
 
 /// `weed backup forget`: removes a backup from the leader's reports.
-struct ForgetBackupCommand: Runnable {
+struct ForgetBackupCommand: Previewable {
     static let command = Command(
         "forget", "Stop reporting a backup that is no longer made. Deletes no backup.",
         details: """
@@ -16,8 +17,7 @@ struct ForgetBackupCommand: Runnable {
 
             Give the directory and the volumes as the backup did; `weed status` shows the whole \
             command. The directory need not exist. Its next run, if any, is reported again.
-            """
-    ) { ForgetBackupCommand($0) }
+            """, DryRun.option(ForgetBackupCommand.init))
 
     let admin: AdminFlags
     let directory: String
@@ -32,6 +32,28 @@ struct ForgetBackupCommand: Runnable {
     func check() throws {
         guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
         _ = try scope.scope()
+    }
+
+    func preview(_ preview: Preview) throws {
+        struct Report: Decodable {
+            struct Entry: Decodable { var directory, volumes, collection: String? }
+            var backups: [Entry]?
+        }
+        let name = Dictionary(
+            uniqueKeysWithValues: BackupReporter.name(
+                directory: directory, scope: try scope.scope()))
+        try AdminSession.reading(admin.masters) { cluster in
+            await preview.ask(directory) {
+                let known = try await cluster.client.find(Report.self, at: "/cluster/report")?
+                    .backups
+                let isKnown = (known ?? []).contains {
+                    $0.directory == name["directory"] && $0.volumes == name["volumes"]
+                        && $0.collection == name["collection"]
+                }
+                guard isKnown else { throw CommandFailure("the leader knows no such backup") }
+                return "would be forgotten"
+            }
+        }
     }
 
     func run() throws {
