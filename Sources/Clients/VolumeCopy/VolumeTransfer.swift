@@ -149,6 +149,7 @@ package struct VolumeTransfer: Sendable {
                 (length, status) = (more.length, more.status)
             }
         }
+        origin.lastWrite = status.datFileTimestampSeconds
         if status.hasGapBytes {
             origin.gaps = .init(
                 bytes: status.gapBytes, isReadOnly: status.isReadOnlyForGaps, end: status.gapEnd)

@@ -40,10 +40,13 @@ struct FileAges: Equatable {
 
     /// Takes over the history of the data file, of `size` bytes, that a compaction replaces.
     mutating func succeed(_ old: FileAges, size: UInt64) {
-        if old.firstWrite > 0 {
-            firstWrite = min(firstWrite == 0 ? .max : firstWrite, old.firstWrite)
-        }
+        noteWrite(at: old.firstWrite)
         formerSize = max(old.formerSize, size)
+    }
+
+    /// Notes that the volume had a file in the Unix `second`, unless that is 0.
+    mutating func noteWrite(at second: UInt64) {
+        if second > 0 { firstWrite = min(firstWrite == 0 ? .max : firstWrite, second) }
     }
 
     private func isCounted(_ key: NeedleKey) -> Bool { firstUncountedKey.map { key < $0 } ?? true }

@@ -102,7 +102,7 @@ struct Counts: Equatable {
     var maxKey: NeedleKey = 0
     /// Largest append time, unix nanoseconds.
     var lastAppend: UInt64 = 0
-    /// Append time of the newest record that is not a delete, unix nanoseconds.
+    /// The time of the last upload, unix nanoseconds; the records of repairs and copies can be newer.
     var lastWrite: UInt64 = 0
     /// The number of damaged or missing bytes that recovery could not attribute to any file.
     var damagedBytes: UInt64 = 0
@@ -119,6 +119,15 @@ struct Counts: Equatable {
     ///
     /// It is 0 once the loss has been accepted or reconciled.
     var doubtfulEnd: UInt64 { wasRebuiltOverGap ? gapEnd : 0 }
+
+    /// Gives a copy the age of its original, whose last upload was in the Unix `second`.
+    ///
+    /// A volume with a TTL must not be backdated, because it expires by ``lastWrite``.
+    mutating func backdate(to second: UInt64) {
+        guard second > 0, second < lastWrite / 1_000_000_000 else { return }
+        lastWrite = second * 1_000_000_000
+        ages.noteWrite(at: second)
+    }
 
     /// Updates the counters for a record that supersedes the entry `old`.
     mutating func count(

@@ -33,6 +33,8 @@ package struct CopyOrigin: Sendable {
     package var gaps: Gaps?
     /// The format version of the volume, or 0 if the source does not report it.
     package var version: UInt32 = 0
+    /// The Unix second of the source's last upload, which its records may not show; 0 if unknown.
+    package var lastWrite: UInt64 = 0
     /// Whether the received `.idx` may be kept and used to index the copy.
     ///
     /// If not, the data file is always corrected to agree with the `.idx`, even when every record
@@ -59,6 +61,7 @@ struct CopyCheck {
     /// The time must not be later than that of the source's last record. The copy catches up by
     /// requesting the records after its last append time, so a later time would skip some.
     private let time: UInt64
+    private let lastWrite: UInt64
     private let isReadOnly: Bool
     private var endsDamaged: Bool
     /// The files that cannot be read.
@@ -112,6 +115,7 @@ struct CopyCheck {
         // A TTL volume without any intact record must not look expired.
         let fallback = data.superBlock.ttl.isNone ? RecordScanner.earliestTime + 1 : now
         time = builder.counts.lastAppend > 0 ? builder.counts.lastAppend : fallback
+        lastWrite = data.superBlock.ttl.isNone ? origin.lastWrite : 0
         end = (scan.end + 7) & ~7
         endsDamaged = scan.damageEnd == scan.end
         self.paths = paths
@@ -264,6 +268,7 @@ struct CopyCheck {
             endsDamaged = true
         }
         if endsDamaged { end = try builder.appendTerminator(at: end, time: time) }
+        builder.counts.backdate(to: lastWrite)
         var checkpoint = try builder.checkpoint(at: end)
         checkpoint.isDamaged = isReadOnly
         checkpoint.isComplete = true

@@ -24,6 +24,7 @@ struct VolumeImage: Sendable {
         while let piece = try rows.next() { index += piece }
         info = try volume.infoFile()
         (origin.indexedLength, origin.gaps) = (snapshot.length, volume.inheritedGaps)
+        origin.lastWrite = UInt64(clamping: volume.info.modifiedAtSecond)
     }
 }
 
