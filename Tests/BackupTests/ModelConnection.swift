@@ -141,6 +141,12 @@ private struct ModelTransfer: ReplicaTransfer {
 extension ModelConnection: RestoreTarget {
     func raise(_ ids: IssuedIDs) async throws { try await request {} }
 
+    // The model's disks have no size.
+    func forecastRoom(for volumes: [ArrivingVolume]) -> RoomForecast? { nil }
+    func admit(_ request: ArrivalRequest) -> ArrivalReply {
+        ArrivalReply(count: request.wanted.count)
+    }
+
     func volume(_ id: VolumeID) async throws -> CatalogVolume? {
         try await request {
             guard let row = cluster[id] else { return nil }

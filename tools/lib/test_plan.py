@@ -157,6 +157,7 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
             "shell": "Tests/System/shell.py --only encoded,tiered",
             "tier": "Tests/System/tier.py --only manual,stored,noted,changed",
+            "whole-copies": "Tests/System/whole_copies.py --only restore_tiered",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
@@ -205,7 +206,8 @@ def system() -> list[Step]:
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
-               "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier"]
+               "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
+               "whole_copies"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

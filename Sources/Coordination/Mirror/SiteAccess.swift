@@ -2,7 +2,7 @@ package import Model
 package import ReplicaControl
 
 /// The calls with which a mirror reaches one site; each has a timeout.
-package protocol SiteAccess: Sendable {
+package protocol SiteAccess: ArrivalAccess {
     /// The site's masters, as the operator has written them.
     var name: String { get }
     func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
@@ -13,6 +13,9 @@ package protocol SiteAccess: Sendable {
     func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply
     func copy(_ request: CopyRequest, to server: PeerAddress) async throws(StepError)
         -> [CopyRequest.Outcome]
+    func backdate(_ request: Backdating, on server: PeerAddress) async throws(StepError)
+    /// Returns the Unix second of a replica's last upload, which release 0.5 does not list.
+    func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64
 }
 
 extension SiteAccess {

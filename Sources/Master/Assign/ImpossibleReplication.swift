@@ -12,8 +12,8 @@ extension Topology {
             known[row.url] = Location(dataCenter: row.dataCenter, rack: row.rack)
         }
         for server in connectedServers { known[server.url] = server.location }
-        let rooms = known.values.map { UsableSpace.Room($0, 1) }
-        guard !rooms.isEmpty, UsableSpace.bytes(replication, on: rooms) == 0 else { return nil }
+        let rooms = known.values.map { Spread.Room($0, 1) }
+        guard !rooms.isEmpty, Spread.bytes(replication, on: rooms) == 0 else { return nil }
         let needs = [
             (replication.otherDataCenters, "data centers"),
             (replication.otherRacks, "racks in one data center"),

@@ -20,6 +20,14 @@ struct LeaderSite: SiteResources {
         return SiteKeeper(environment, self, memory)
     }
 
+    func reception() async throws(ProposalError) -> Reception {
+        try await core.awaitCatalog()
+        guard let environment = core.shared.withLock({ $0.leader?.environment }) else {
+            throw .leadershipLost
+        }
+        return Reception(environment, defaultReplication: core.configuration.defaultReplication)
+    }
+
     /// Takes over the role in a heartbeat if it is newer; after a failure, the next one tries again.
     func adopt(_ state: SiteState) async {
         guard state.pair != 0,
@@ -87,6 +95,15 @@ struct LeaderSite: SiteResources {
         var plan = GrowthPlan(
             layout: core.shared.withLock { $0.topology.uploadLayout(for: request) }, volumes: 1)
         (plan.layout.ttl, plan.id) = (entry.ttl, entry.volume)
+        if let place = try? await reception().place(for: entry.volume),
+            !place.avoided.isEmpty || place.diskType != plan.layout.diskType
+        {
+            var preferred = plan
+            preferred.layout.diskType = place.diskType
+            preferred.excluded = place.avoided
+            preferred.sparesFullDisks = true
+            if await core.volumeCreator.grow(preferred, progress: {}).failure == nil { return }
+        }
         var failure: String?
         for sparesFullDisks in [true, false] {
             plan.sparesFullDisks = sparesFullDisks

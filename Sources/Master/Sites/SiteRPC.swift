@@ -6,7 +6,7 @@ import RPC
 import ReplicaControl
 import WireMessages
 
-/// Serves the calls of a mirror and its commands, which followers forward to the leader.
+/// Serves the calls of a mirror, its commands and a restore, which followers forward to the leader.
 struct SiteRPC {
     let master: MasterRPC
 
@@ -23,6 +23,31 @@ struct SiteRPC {
             try await withTaskExecutorPreference(globalConcurrentExecutor) {
                 try await change(request)
             }
+        }
+        routes.unary(MasterPb_Arrivals.forecastRoom) { request, _ in
+            try await receive(MasterPb_Arrivals.forecastRoom, request) {
+                .init(try $0.forecast(request.volumes.map(\.decoded)))
+            }
+        }
+        routes.unary(MasterPb_Arrivals.admitVolumes) { request, _ in
+            try await receive(MasterPb_Arrivals.admitVolumes, request) {
+                .init(try $0.admit(request.decoded))
+            }
+        }
+    }
+
+    private func receive<Request, Response>(
+        _ method: UnaryMethod<Request, Response>, _ request: Request,
+        _ answer: @Sendable (Reception) throws -> Response
+    ) async throws -> Response {
+        if let response = try await forwarded(method, request) { return response }
+        let reception = try await LeaderSite(core: core).reception()
+        do {
+            return try await withTaskExecutorPreference(globalConcurrentExecutor) {
+                () async throws in try answer(reception)
+            }
+        } catch {
+            throw RPCError(code: .unavailable, message: "\(error)")
         }
     }
 

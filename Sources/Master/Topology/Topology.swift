@@ -386,6 +386,10 @@ extension Topology: ClusterMap {
         servers.index(forKey: server).flatMap { servers.values[$0].preferredVolumeSize(diskType) }
     }
 
+    package func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {
+        servers[server].map { UsableSpace.mayAddSlots($0, diskType) } ?? false
+    }
+
     package func replicas(of id: VolumeID) -> [ObservedReplica] {
         guard let keys = replicaServers[id], !isEmptyBesideShards(id) else { return [] }
         var replicas: [ObservedReplica] = []

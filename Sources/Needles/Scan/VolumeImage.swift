@@ -26,6 +26,10 @@ package final class VolumeImage: Sendable {
     package let length: UInt64
     /// The number of files that are not deleted, including expired and damaged ones.
     package let fileCount: UInt64
+    /// The size without deleted and overwritten files.
+    package let liveBytes: UInt64
+    /// The Unix second of the last upload, or 0 if the records have no times.
+    package let lastWrite: UInt64
     /// The files whose newest record is damaged, sorted by key.
     package let damaged: [FileID]
     /// The damaged ranges that no metadata CRC attributes to a file, in ascending order.
@@ -50,6 +54,8 @@ package final class VolumeImage: Sendable {
         let found = try VolumeImage.scan(to: end, into: &builder, progress)
         (damaged, gaps, doubtfulEnd) = (found.damaged, found.gaps, found.doubtfulEnd)
         fileCount = builder.counts.files - builder.counts.deletes
+        liveBytes = end - min(end, builder.counts.deletedBytes)
+        lastWrite = builder.counts.lastWrite / 1_000_000_000
         (self.data, self.index, self.length) = (data, index, end)
     }
 

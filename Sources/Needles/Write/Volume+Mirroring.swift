@@ -15,6 +15,25 @@ extension Volume {
         enqueue(.copy(Operation.Copy(change: change, expected: expected, completion: completion)))
     }
 
+    /// Gives the volume the age of the one that it is a copy of, if it still has the given digest.
+    ///
+    /// Blocks. Only the index stores the age. A volume with a TTL has its age from its records.
+    package func backdate(to second: UInt64, ifDigestIs digest: (sum: UInt64, files: UInt64))
+        throws(NeedleError)
+    {
+        let isEqual = try exclusively { () throws(NeedleError) in
+            if self.committer.isClosed { throw .closed(self.id) }
+            return self.state.withLock { state in
+                guard state.generation.data.superBlock.ttl.isNone, let own = state.tally?.complete,
+                    own.sum == digest.sum, own.files == digest.files
+                else { return false }
+                state.counts.backdate(to: second)
+                return true
+            }
+        }
+        if isEqual { try checkpoint() }
+    }
+
     /// The number and length of the data file, and the ``digest`` at that very length.
     package var head: (file: UInt64, end: UInt64, digest: (sum: UInt64, files: UInt64)?) {
         state.withLock {

@@ -26,12 +26,12 @@ extension FakeServer {
         ("111", "aa1 aa1 ab1 ba1", 1), ("011", "aa9 aa9 ba9 bb9", 0), ("000", "", 0),
     ])
     func usableSpaceFollowsPlacement(replication: String, servers: String, usable: Int) throws {
-        let rooms = servers.split(separator: " ").map { word -> UsableSpace.Room in
+        let rooms = servers.split(separator: " ").map { word -> Spread.Room in
             let place = Location(dataCenter: "\(word.prefix(1))", rack: "\(word.prefix(2))")
             return (place, UInt64(word.dropFirst(2)) ?? 0)
         }
         let setting = try ReplicaPlacement(parsing: replication)
-        #expect(UsableSpace.bytes(setting, on: rooms) == UInt64(usable))
+        #expect(Spread.bytes(setting, on: rooms) == UInt64(usable))
     }
 
     @Test func usableSpaceRespectsSlotsAndFullDisks() async throws {

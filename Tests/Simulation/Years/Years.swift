@@ -277,11 +277,11 @@ final class Years {
             $0 + cluster.liveBytes(on: $1)
         }
         let rooms = cluster.servers.map { server in
-            UsableSpace.Room(
+            Spread.Room(
                 Location(dataCenter: "", rack: ""),
                 server.disks.filter { $0.hardware.type == type }.reduce(0) { $0 + $1.capacity })
         }
-        let usable = Double(UsableSpace.bytes(replication, on: rooms)) * Double(replication.copies)
+        let usable = Double(Spread.bytes(replication, on: rooms)) * Double(replication.copies)
         return live / max(1, usable)
     }
 

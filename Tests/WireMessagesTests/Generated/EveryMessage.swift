@@ -5,6 +5,9 @@ import WireMessages
 
 /// Every message by its full name.
 let everyMessage: [String: any WireMessage.Type] = [
+    "master_pb.AdmitVolumesRequest": MasterPb_AdmitVolumesRequest.self,
+    "master_pb.AdmitVolumesResponse": MasterPb_AdmitVolumesResponse.self,
+    "master_pb.ArrivingVolume": MasterPb_ArrivingVolume.self,
     "master_pb.AssignRequest": MasterPb_AssignRequest.self,
     "master_pb.AssignResponse": MasterPb_AssignResponse.self,
     "master_pb.CatalogEntry": MasterPb_CatalogEntry.self,
@@ -30,6 +33,8 @@ let everyMessage: [String: any WireMessage.Type] = [
     "master_pb.DiskTag": MasterPb_DiskTag.self,
     "master_pb.EnableVacuumRequest": MasterPb_EnableVacuumRequest.self,
     "master_pb.EnableVacuumResponse": MasterPb_EnableVacuumResponse.self,
+    "master_pb.ForecastRoomRequest": MasterPb_ForecastRoomRequest.self,
+    "master_pb.ForecastRoomResponse": MasterPb_ForecastRoomResponse.self,
     "master_pb.GetAdminLockStatusRequest": MasterPb_GetAdminLockStatusRequest.self,
     "master_pb.GetAdminLockStatusResponse": MasterPb_GetAdminLockStatusResponse.self,
     "master_pb.GetMasterConfigurationRequest": MasterPb_GetMasterConfigurationRequest.self,
@@ -93,6 +98,8 @@ let everyMessage: [String: any WireMessage.Type] = [
     "master_pb.VolumeShortInformationMessage": MasterPb_VolumeShortInformationMessage.self,
     "volume_server_pb.AllocateVolumeRequest": VolumeServerPb_AllocateVolumeRequest.self,
     "volume_server_pb.AllocateVolumeResponse": VolumeServerPb_AllocateVolumeResponse.self,
+    "volume_server_pb.BackdateRequest": VolumeServerPb_BackdateRequest.self,
+    "volume_server_pb.BackdateResponse": VolumeServerPb_BackdateResponse.self,
     "volume_server_pb.BatchDeleteRequest": VolumeServerPb_BatchDeleteRequest.self,
     "volume_server_pb.BatchDeleteResponse": VolumeServerPb_BatchDeleteResponse.self,
     "volume_server_pb.ChangeCursor": VolumeServerPb_ChangeCursor.self,

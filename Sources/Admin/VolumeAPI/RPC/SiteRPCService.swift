@@ -23,5 +23,13 @@ struct SiteRPCService {
                 return .init(error)
             }
         }
+        routes.unary(VolumeServerPb_SiteReplicas.backdate) { request, _ in
+            do throws(StepError) {
+                try await sites.intake.take(request.decoded)
+                return .init()
+            } catch {
+                return .init(error)
+            }
+        }
     }
 }

@@ -3,7 +3,7 @@ package import ClusterClient
 package import Model
 internal import PeerCalls
 internal import RPC
-internal import ReplicaControl
+package import ReplicaControl
 internal import VolumeCopy
 internal import WireMessages
 
@@ -37,6 +37,22 @@ package struct RemoteTarget: RestoreTarget {
         // A restored replica would hide the newer files and deletes in SeaweedFS's shards.
         if row?.hasMembers != true { try await cluster.client.checkConverted(id) }
         return row
+    }
+
+    package func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError)
+        -> RoomForecast?
+    {
+        try await cluster.channels.forecastRoom(for: volumes, at: cluster.leader)
+    }
+
+    package func admit(_ request: ArrivalRequest) async throws(StepError) -> ArrivalReply {
+        do {
+            return try await cluster.channels.admit(request, at: cluster.leader)
+        } catch {
+            // The next question goes to the new leader, if there has been an election.
+            _ = try? await cluster.client.findLeader()
+            throw error
+        }
     }
 
     package func placement(

@@ -10,6 +10,8 @@ package struct RestoreOptions: Sendable {
     package var replacesDamaged = false
     package var overwrites = false
     package var replacesLost = false
+    /// Whether to begin even if the volumes cannot all fit.
+    package var isPartial = false
     /// Whether the run only compares, and reports what it would write.
     package var isDryRun = false
     /// Overrides for the settings of volumes that the restore creates.

@@ -2,6 +2,7 @@ internal import AdminClient
 package import ClusterClient
 package import Model
 internal import Needles
+internal import ReplicaControl
 
 /// One run of `weed restore`, which restores volumes or files from a backup into a cluster.
 package struct RestoreRun {
@@ -32,16 +33,30 @@ package struct RestoreRun {
     private var restored: String { options.isDryRun ? "would be restored" : "restored" }
 
     /// Restores the volumes in a scope; one that fails is reported and does not stop the others.
+    ///
+    /// `missingRules` are the saved rules that the cluster lacks.
     package func restore(
-        _ scope: VolumeScope, report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
+        _ scope: VolumeScope, missingRules: [CollectionRule] = [],
+        report: @Sendable (VolumeID, Result<String, ClientFailure>) -> Void
     ) async throws {
         let expected = try ExpectedVolumes(
             generation: reader.number, scope: scope, in: reader.directory)
         let backups = try reader.backups(of: expected, report)
         if !backups.isEmpty { try await reserveIDs() }
-        for backup in backups {
+        var plan = await RestorePlan(backups, for: self)
+        try plan.check(missingRules: missingRules)
+        var pacer = ArrivalPacer(
+            target, copier: .random(in: .min ... .max),
+            sleep: { pause throws(StepError) in
+                guard (try? await Task.sleep(for: pause)) != nil else {
+                    throw StepError(.cancelled, "the command was stopped")
+                }
+            }, notice: { [console = reader.directory.console] in console.notice($0) })
+        for backup in plan.backups {
             do {
-                report(backup.volume, .success(try await restore(reader.open(backup))))
+                let remaining = plan.begin(backup.volume)
+                let text = try await restore(reader.open(backup), &pacer, remainingBytes: remaining)
+                report(backup.volume, .success(text))
             } catch {
                 report(backup.volume, .failure(ClientFailure(thrown: error)))
             }
@@ -103,25 +118,40 @@ package struct RestoreRun {
             volumeTTL: row.info.ttl, options: options, console: reader.directory.console)
     }
 
-    private func restore(_ volume: VerifiedVolume) async throws -> String {
+    private func restore(
+        _ volume: VerifiedVolume, _ pacer: inout ArrivalPacer, remainingBytes: UInt64
+    )
+        async throws -> String
+    {
         let installer = try await prepare(volume)
         let before = try await installer.inspect()
-        let isNew = before?.hasMembers != true
-        if isNew {
-            // Skip an empty volume that has a TTL or was deleted, because the leader would remove
-            // it again at once.
-            if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles()
-            {
-                if let problem = volume.problem { throw ClientFailure(problem) }
-                return "not restored: it has no files, or all have expired"
-            }
-            try await installer.install(.allFiles)
-            if options.isDryRun {
-                let text = "would be created with \(Quantity.count(volume.image.fileCount, "file"))"
-                if let problem = volume.problem { throw ClientFailure("\(text); \(problem)") }
-                return text
-            }
+        guard before?.hasMembers != true else {
+            return try await compare(volume, installer, isNew: false)
         }
+        // Skip an empty volume that has a TTL or was deleted, because the leader would remove it
+        // again at once.
+        if !volume.backup.ttl.isEmpty || before?.isDeleted == true, try !volume.image.hasFiles() {
+            if let problem = volume.problem { throw ClientFailure(problem) }
+            return "not restored: it has no files, or all have expired"
+        }
+        if options.isDryRun {
+            try await installer.install(.allFiles)
+            let text = "would be created with \(Quantity.count(volume.image.fileCount, "file"))"
+            if let problem = volume.problem { throw ClientFailure("\(text); \(problem)") }
+            return text
+        }
+        let arrival = ArrivingVolume(volume, options)
+        try await pacer.awaitAdmission(of: arrival, remainingBytes: remainingBytes)
+        return try await pacer.holding(arrival) {
+            try await installer.install(.allFiles)
+            return try await compare(volume, installer, isNew: true)
+        }
+    }
+
+    /// Compares a volume of the cluster with its backup, and writes what the options ask for.
+    private func compare(_ volume: VerifiedVolume, _ installer: VolumeInstaller, isNew: Bool)
+        async throws -> String
+    {
         var row = try await target.requireVolume(volume.backup.volume)
         // A volume that was just created takes clients' changes at once, which must not be undone.
         var found = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)

@@ -1,12 +1,13 @@
 package import AdminClient
 package import ClusterClient
 package import Model
+package import ReplicaControl
 
 /// A producer of bytes, which passes them in pieces to the closure that it is given.
 package typealias ByteStream = @Sendable (([UInt8]) async throws -> Void) async throws -> Void
 
 /// The cluster operations that a restore needs.
-package protocol RestoreTarget: Sendable {
+package protocol RestoreTarget: ArrivalAccess {
     /// The leader's address, for messages.
     var name: String { get }
     func topologyID() async throws -> String

@@ -36,7 +36,7 @@ struct VolumeInstaller {
                 "not restored: the cluster has used its id for a volume of collection "
                     + "\"\(row.collection)\"; restore it into another cluster")
         }
-        guard row.hasMembers || row.isDeleted || row.missing.isEmpty || options.replacesLost else {
+        guard !row.mayHaveNewerFiles(options) else {
             throw ClientFailure(
                 "not restored: its replicas on \(row.missing.map(\.node).listed(8)) are not connected "
                     + "and may have newer files; start them if you can. If they are lost for good, "
@@ -238,6 +238,11 @@ extension CatalogVolume {
     /// Whether the volume has too few members although no replica is missing, as after an
     /// interrupted restore.
     var awaitsReplicas: Bool { absence != nil && missing.isEmpty && ratio == nil }
+
+    /// Returns whether all replicas are disconnected, and the operator has not given them up.
+    func mayHaveNewerFiles(_ options: RestoreOptions) -> Bool {
+        !(hasMembers || isDeleted || missing.isEmpty || options.replacesLost)
+    }
 }
 
 extension RestoreTarget {

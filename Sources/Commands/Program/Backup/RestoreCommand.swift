@@ -29,7 +29,7 @@ struct RestoreCommand: Previewable {
     let generation: Int?
     let scope: ScopeFlags
     let isListing, isVerifying: Bool
-    let replacesDamaged, addsLost, addsMissing, overwrites, replacesLost: Bool
+    let replacesDamaged, addsLost, addsMissing, overwrites, replacesLost, isPartial: Bool
     let settings: SettingFlags
     let disk: String?
     let files: [String]
@@ -54,6 +54,9 @@ struct RestoreCommand: Previewable {
             "overwrite", "Like -missing, and replace files that were changed or are damaged.")
         replacesLost = flags.isOn(
             "replaceLost", "Restore a volume whose servers are down, giving up its later changes.")
+        isPartial = flags.commandLineOnly {
+            $0.isOn("partial", "Begin even if the cluster lacks room for all the volumes.")
+        }
         settings = SettingFlags(
             flags, replication: "Replication of created volumes, in place of their own.",
             ttl: "TTL of created volumes, such as 3d or 0 for none, in place of their own.")
@@ -73,7 +76,7 @@ struct RestoreCommand: Previewable {
             throw UsageError("give -list or -verify, not both")
         }
         let changes =
-            replacesDamaged || addsLost || addsMissing || overwrites || replacesLost
+            replacesDamaged || addsLost || addsMissing || overwrites || replacesLost || isPartial
             || options.replication != nil
             || options.ttl != nil || disk != nil
         guard !(isListing || isVerifying) || !changes && files.isEmpty else {
@@ -93,6 +96,7 @@ struct RestoreCommand: Previewable {
         var options = RestoreOptions()
         options.addsMissing = addsMissing || overwrites || !files.isEmpty && !replacesDamaged
         options.addsLost = addsLost
+        options.isPartial = isPartial
         options.replacesDamaged = replacesDamaged
         (options.overwrites, options.replacesLost, options.diskType) = (
             overwrites, replacesLost, disk
@@ -145,22 +149,17 @@ struct RestoreCommand: Previewable {
             try await CommandFailure.catching {
                 let run = RestoreRun(from: reader, to: try await RemoteTarget(cluster), options)
                 guard files.isEmpty else { return try await run.restore(files, report: report) }
-                await RestoreCommand.noteMissingRules(SavedRules(in: backup), cluster)
-                try await run.restore(scope, report: report)
+                let rules = await RestoreCommand.missingRules(SavedRules(in: backup), cluster)
+                try await run.restore(scope, missingRules: rules, report: report)
             }
         }
     }
 
-    /// Points to the saved rules, which only an operator applies because they may start jobs.
-    private static func noteMissingRules(_ saved: SavedRules, _ cluster: AdminSession) async {
-        guard let rules = try? saved.read(), !rules.isEmpty else { return }
+    private static func missingRules(_ saved: SavedRules, _ cluster: AdminSession) async
+        -> [CollectionRule]
+    {
+        guard let rules = try? saved.read(), !rules.isEmpty else { return [] }
         let present = Set((try? await cluster.rules())?.map(\.rule.name) ?? [])
-        let missing = rules.count { !present.contains($0.name) }
-        guard missing > 0 else { return }
-        Terminal.error(
-            Terminal.line(
-                "weed: the cluster lacks \(Quantity.count(missing, "rule")) of the backup: after the restore, run "
-                    + "`weed collection set -from=\(saved.path.shellWord) -master=\(cluster.leader.http.shellWord)`"
-            ))
+        return rules.filter { !present.contains($0.name) }
     }
 }

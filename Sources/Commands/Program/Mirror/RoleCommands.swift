@@ -44,8 +44,17 @@ struct FollowCommand: Previewable {
         before: SiteOverview, maxLag: String
     ) {
         let (before, seconds) = try LiveMirror().run {
-            try await SiteRoles(RemoteSite(admin.masters), $0).follow(
-                primary, maxLag: maxLag?.seconds, isSeeded: isSeeded, isDryRun: isDryRun)
+            let site = RemoteSite(admin.masters)
+            let roles = SiteRoles(site, $0)
+            let preview = try await roles.follow(
+                primary, maxLag: maxLag?.seconds, isSeeded: isSeeded, isDryRun: true)
+            if preview.before.status.lag == nil,
+                let warning = try await CopyPlan.warning(aboutCopyFrom: primary, to: site, $0)
+            {
+                $0.log(warning, isWarning: true)
+            }
+            if isDryRun { return preview }
+            return try await roles.follow(primary, maxLag: maxLag?.seconds, isSeeded: isSeeded)
         }
         return (before, UnitScale.seconds.text(seconds))
     }

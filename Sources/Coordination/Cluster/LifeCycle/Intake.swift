@@ -25,6 +25,8 @@ package struct Intake {
     private static let smallWindow: UInt64 = 92 * 86_400
     /// The files per second that justify an open volume.
     private static let busyRate = 500.0
+    /// The share of its size limit from which a volume ``isNearlyFull``.
+    static let nearlyFullShare = 0.9
 
     /// The size of the largest member, and the size at which the volume is full.
     package let size, sizeLimit: UInt64
@@ -83,7 +85,7 @@ package struct Intake {
     var isSmall: Bool { size < sizeLimit / Self.smallDivisor }
 
     /// Whether the volume is in its last tenth, in which its successors are created.
-    package var isNearlyFull: Bool { Double(size) >= Double(sizeLimit) * 0.9 }
+    package var isNearlyFull: Bool { Double(size) >= Double(sizeLimit) * Self.nearlyFullShare }
 
     /// Returns for how many seconds a volume takes files, or `nil` if nothing depends on its age.
     package static func window(ttl: TimeToLive, diskType: String, under rule: CollectionRule?)

@@ -62,7 +62,15 @@ struct LifeCycle<Map: ClusterMap> {
             && self.set.row.encodings.listed.count == (self.set.isEncoded ? 1 : 0)
     }
 
+    /// Whether a mirror or a restore is still writing the volume.
+    ///
+    /// A step would leave the later files outside the shards or objects, or disturb their verification.
+    private var isArriving: Bool {
+        planner.scheduler.arrivals[self.set.id]?.isHeld(at: planner.conditions.now) ?? false
+    }
+
     var dueStep: DueStep? {
+        guard !isArriving else { return nil }
         let (set, quiet) = (self.set, planner.scheduler.settings.encodeAfter)
         // A volume that is old enough skips the earlier steps, which may lack room.
         if awaitsTier, !isHalfMoved,
@@ -159,7 +167,7 @@ struct LifeCycle<Map: ClusterMap> {
     /// Returns whether the volume can be tiered, or every member has a place on the rule's disk type.
     func canTake(_ kind: Job.Kind) -> Bool {
         let step = kind == .tier ? DueStep.tier : rule?.moveTo.map { .move(to: $0) }
-        return step.flatMap { try? plan($0) } != nil
+        return !isArriving && step.flatMap { try? plan($0) } != nil
     }
 
     /// Returns why a due step does not happen, or `nil` if it is under way or only queued.

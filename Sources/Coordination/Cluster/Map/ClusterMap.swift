@@ -29,6 +29,8 @@ package protocol ClusterMap {
     func disks(of server: ServerKey, diskType: String) -> [DiskRoom]
     /// Returns the size beyond which volumes would be too large for a server's disks, if known.
     func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64?
+    /// Returns whether a server seems to run without `-max`, and so adds slots as it needs them.
+    func mayAddSlots(on server: ServerKey, diskType: String) -> Bool
 
     /// Returns the open replicas of a volume, sorted by address.
     func replicas(of id: VolumeID) -> [ObservedReplica]
@@ -210,6 +212,7 @@ extension ClusterMap {
     package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
     package var formatBlockers: [StateFormat: String] { [:] }
     package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
+    package func mayAddSlots(on server: ServerKey, diskType: String) -> Bool { false }
 
     /// Returns the size at which a volume on a server is full.
     func volumeSizeLimit(on server: ServerKey, diskType: String) -> UInt64 {

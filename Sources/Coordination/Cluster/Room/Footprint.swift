@@ -13,6 +13,11 @@ struct Footprint {
 
     private let bytes, files: UInt64
 
+    init(bytes: UInt64, files: UInt64) {
+        self.bytes = bytes
+        self.files = files
+    }
+
     /// Takes the live files of the largest member, because the others' heartbeats may lag.
     init(_ set: ReplicaSet) {
         let largest = set.members.max { $0.liveSize < $1.liveSize }

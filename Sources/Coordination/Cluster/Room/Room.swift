@@ -27,14 +27,20 @@ struct Room {
     /// The most that ``keepReserve(for:volumeSize:)`` has deducted from a disk.
     private var addedReserve: UInt64 = 0
 
-    init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
-        diskType = set.diskType
-        (self.server, disks) = (server, planner.map.disks(of: server.key, diskType: diskType))
+    /// Creates the room that a server has reported, without the claims of jobs.
+    init(of server: ConnectedServer, diskType: String, _ map: some ClusterMap) {
+        self.server = server
+        self.diskType = diskType
+        disks = map.disks(of: server.key, diskType: diskType)
         for (index, disk) in disks.enumerated() {
             // The server learns of a drain only with the next response to a heartbeat.
-            guard let id = disk.directory, planner.map.isDrained(id, of: server) else { continue }
+            guard let id = disk.directory, map.isDrained(id, of: server) else { continue }
             (disks[index].space.isOpen, disks[index].space.lendsReserve) = (false, false)
         }
+    }
+
+    init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
+        self.init(of: server, diskType: set.diskType, planner.map)
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
         where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
@@ -78,6 +84,14 @@ struct Room {
             disks[index].space.freeBytes &+= claim.bytes
         }
     }
+
+    /// The space of each file system that takes new replicas.
+    var fileSystems: [DirectoryRoom] {
+        let spaces = disks.map(\.space).filter(\.isOpen).map { ($0.fileSystem, $0) }
+        return Array(Dictionary(spaces) { $0.usableBytes > $1.usableBytes ? $0 : $1 }.values)
+    }
+
+    var usableBytes: UInt64 { fileSystems.reduce(0) { $0 + $1.usableBytes } }
 
     func disk(_ directory: DirectoryID) -> DiskRoom? {
         disks.first { $0.directory ?? directory == directory }

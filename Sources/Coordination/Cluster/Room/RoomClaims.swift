@@ -14,9 +14,14 @@ struct RoomClaim: Sendable {
     init(
         _ bytes: UInt64, on server: ServerKey, in directory: DirectoryID? = nil, for set: ReplicaSet
     ) {
-        (self.server, diskType, self.directory, self.bytes) = (
-            server, set.diskType, directory, bytes
-        )
+        self.init(bytes, on: server, in: directory, diskType: set.diskType)
+    }
+
+    init(_ bytes: UInt64, on server: ServerKey, in directory: DirectoryID?, diskType: String) {
+        self.server = server
+        self.diskType = diskType
+        self.directory = directory
+        self.bytes = bytes
     }
 
     /// Returns the claim as a reservation for a volume that moves in several jobs.

@@ -66,6 +66,7 @@ package struct Scheduler: Sendable {
     package internal(set) var notes = VolumeTable<VolumeSchedulingState>()
 
     private(set) var claims = RoomClaims()
+    var arrivals = ArrivalTable()
     /// The volumes whose shards await a repair.
     ///
     /// Encodes by age and balancing wait for them, or they would fill a replaced disk that is the only
@@ -290,6 +291,12 @@ package struct Scheduler: Sendable {
         nextPatrol = now + .seconds(1)
         slotVersion += 1
         claims.removeExpired(now: now)
+        if !arrivals.isEmpty {
+            // A copy may be waiting for these volumes' steps, which the patrol would find too late.
+            let areStepsRunning = !runningSteps.isEmpty
+            let arrived = arrivals.expire(now: now, areStepsRunning: areStepsRunning)
+            markDirty(arrived)
+        }
         let rows = map.catalog.rows(from: patrolCursor, limit: Scheduler.patrolLimit)
         patrolCursor = rows.count < Scheduler.patrolLimit ? 0 : rows[rows.count - 1].id
         // The backlog comes first, or the patrol would hand out free slots in the order of ids.

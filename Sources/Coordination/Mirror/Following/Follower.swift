@@ -41,6 +41,20 @@ struct Follower {
         var collection = ""
         /// The number of files in a volume that only the standby has.
         var orphans: UInt64 = 0
+        /// Set until a pass has brought the standby a volume that it lacked.
+        var arrival: CopyGate.Candidate?
+
+        /// Returns whether the problem has lasted long enough to be reported.
+        func isFailing(at time: Duration) -> Bool {
+            problem.map { time - $0.since >= Follower.patience / 2 } ?? false
+        }
+
+        func candidate(at time: Duration) -> CopyGate.Candidate? {
+            guard var candidate = arrival else { return nil }
+            candidate.isFailing = isFailing(at: time)
+            candidate.isReady = !candidate.isFailing || retryAt ?? time <= time
+            return candidate
+        }
 
         mutating func reach(_ time: Duration) {
             (syncedAt, trustedAt, problem, lacksOldFiles) = (time, time, nil, false)
@@ -56,6 +70,8 @@ struct Follower {
     private let throttle: Throttle
     private let keepDeleted: Duration
     private let tasks: VolumeTasks
+    private let gate: CopyGate
+    private let ages: AgeCopier
     private let lease = Lease()
     private var meter = RateMeter()
     private var progress: [VolumeID: VolumeProgress] = [:]
@@ -76,6 +92,8 @@ struct Follower {
         (self.throttle, self.keepDeleted, tasks) = (
             throttle, keepDeleted, VolumeTasks(throttle.environment)
         )
+        gate = CopyGate(standby.site, name: standby.site.name, throttle.environment)
+        ages = AgeCopier(throttle.environment)
         for id in source.volumes.union(standby.volumes) { watched[id] = Watch() }
     }
 
@@ -112,6 +130,8 @@ struct Follower {
             guard var watch = before[id] else { continue }
             if !collect(id, &watch, round) || !settle(id, &watch, round) { watched[id] = watch }
         }
+        gate.update(watched.values.compactMap { $0.candidate(at: round.startedAt) })
+        ages.advance()
         summarize(round, gap: gap)
     }
 
@@ -143,6 +163,7 @@ struct Follower {
             (watch.orphans, watch.comparedAt, watch.problem) = (files, now, nil)
         case .success(.followed(let new, let time)):
             (progress[id], watch.reached, watch.problem) = (new, time, nil)
+            watch.arrival = nil
         case .failure(let error):
             let isFull = error.kind == .refused
             let text =
@@ -167,6 +188,8 @@ struct Follower {
         let wasUnavailable = exchange(&watch.isUnavailable, with: false)
         // A volume that was forgotten gets no task whose success would clear its problem.
         defer { if wasUnavailable, !watch.isUnavailable { watch.problem = nil } }
+        // A volume that stays unavailable must not keep the others from their admission.
+        if watch.isFailing(at: now), watch.arrival?.hasBegun == false { watch.arrival = nil }
         switch (source.holding(of: id), standby.holding(of: id)) {
         case (.unavailable(_, let reason), _):
             watch.note(.unavailable, "volume \(id) on \(source.site.name) \(reason)", at: now)
@@ -177,6 +200,7 @@ struct Follower {
             (progress[id], watch.deletedAt, watch.syncedAt) = (nil, deletedAt ?? now, now)
             watch.lacksOldFiles = false
             watch.collection = row.collection
+            watch.arrival = nil
             if round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted {
                 request(.deleteVolume(id), id, &watch, round)
             }
@@ -188,6 +212,7 @@ struct Follower {
             return follow(id, from: sources, to: targets, &watch, round)
         case (_, .open(let own, let targets)):
             (progress[id], watch.lacksOldFiles) = (nil, false)
+            watch.arrival = nil
             watch.orphans = own.ttl.isNone ? targets.map(\.digest.files).max() ?? 0 : orphans
             if watch.orphans == 0
                 || !own.ttl.isNone && now >= (watch.comparedAt ?? now) + Self.patience * 12
@@ -199,7 +224,9 @@ struct Follower {
             if progress[id] != nil, row.ttl.isNone { watch.lacksOldFiles = true }
             if case .deleted = own { watch.lacksOldFiles = true }
             (progress[id], watch.trustedAt) = (nil, now)
-            request(.createVolume(row), id, &watch, round)
+            if mayCopy(id, &watch, round, hasBegun: false) {
+                request(.createVolume(row), id, &watch, round)
+            }
         default:
             progress[id] = nil
             return true
@@ -239,7 +266,21 @@ struct Follower {
         if isClean || remainder.isOutdated { watch.recheck = Self.patience }
         if case .nothing = need {
             if remainder.disputed == 0 { watch.reach(now) } else { watch.problem = nil }
+            watch.arrival = nil
+            AgeCopy(
+                from: source, of: round.source, to: targets, of: round.standby,
+                mayAsk: watch.comparedAt != nil
+            ).map(ages.add)
             if isClean { return true }
+        }
+        let files = targets.map(\.digest.files).max() ?? 0
+        // Only the comparison can find that a known lag is false, so then it waits for no admission.
+        let hasBegun = files > 0 || round.standby.overview.status.lag != nil
+        if case .comparison = need,
+            watch.arrival != nil || files < source.digest.files - source.digest.files / 2,
+            !mayCopy(id, &watch, round, hasBegun: hasBegun)
+        {
+            return false
         }
         func start(from cursor: SourceCursor?) -> Bool {
             watch.promise = LagPromise(round)
@@ -266,6 +307,16 @@ struct Follower {
             _ = start(from: cursor)
         }
         return false
+    }
+
+    /// Announces a volume that the standby lacks, and returns whether its leader lets the copy go on.
+    private func mayCopy(_ id: VolumeID, _ watch: inout Watch, _ round: Round, hasBegun: Bool)
+        -> Bool
+    {
+        watch.arrival = ArrivingVolume(id, on: source, round.source.overview).map {
+            .init(volume: $0, hasBegun: hasBegun)
+        }
+        return watch.arrival == nil || hasBegun || gate.isAdmitted(id)
     }
 
     /// Deletes a volume that the source does not have, unless it has files that have not expired.
@@ -316,6 +367,7 @@ struct Follower {
         var (found, synced) = (MirrorFindings(), lastRound)
         found.bytesPerSecond = meter.rate(with: throttle.transferred, at: round.startedAt)
         if let gap { found.problems.append(.init(.unavailable, "\(source.site.name): \(gap)")) }
+        found.problems += gate.problems
         found.problems += (source.serverFailures + standby.serverFailures).prefix(
             MirrorFindings.problemLimit / 2
         ).map {
@@ -349,7 +401,7 @@ struct Follower {
             list(in: &found.deletedVolumes, if: watch.deletedAt != nil)
             list(in: &found.disputedVolumes, if: remainder.disputed + watch.orphans > 0)
             list(in: &found.damagedVolumes, if: remainder.damaged > 0)
-            if let problem = watch.problem, round.startedAt - problem.since >= Self.patience / 2,
+            if let problem = watch.problem, watch.isFailing(at: round.startedAt),
                 found.problems.count < MirrorFindings.problemLimit
             {
                 found.problems.append(.init(problem.kind, problem.text))

@@ -45,6 +45,10 @@ package struct Refill {
         for id in named.isEmpty ? all.filter({ own.entries(of: $0).isEmpty }) : named {
             add(id, to: &plan)
         }
+        let ids = Set(plan.available + plan.lost).sorted()
+        if let warning = await CopyPlan(ids, from: other, sites[1], to: own, sites[0]).warning {
+            environment.log(warning, isWarning: true)
+        }
         return plan
     }
 
@@ -104,6 +108,7 @@ package struct Refill {
         guard plan.status.state.role == .primary, !result.available.isEmpty else { return result }
         var options = Resolver.Options(.keepUploads)
         options.volumes = result.available
+        options.warnsOfRoom = false
         var resolver = Resolver(other.site, primary: own.site, options, output: output, environment)
         result.failures += try await resolver.run().failures
         result.dropFailed()

@@ -17,6 +17,8 @@ package struct Resolver {
         /// The volumes to resolve; all, if there are none.
         package var volumes: [VolumeID] = []
         package var isDryRun = false
+        /// Whether to say first if the volumes that the primary lacks may not fit there.
+        var warnsOfRoom = true
 
         package init(_ choice: Choice) { self.choice = choice }
 
@@ -77,15 +79,31 @@ package struct Resolver {
             )
         }
         summary.wasFenced = isFenced
-        for id in options.volumes.isEmpty ? known.sorted() : options.volumes {
-            var isStale = environment.now - sites[0].askedAt > .seconds(2)
+        let ids = options.volumes.isEmpty ? known.sorted() : options.volumes
+        var plan = await CopyPlan(
+            ids.filter(mayCopyWhole), from: views[0], sites[0].overview, to: views[1],
+            sites[1].overview)
+        if options.warnsOfRoom, let warning = plan.warning {
+            environment.log(warning, isWarning: true)
+        }
+        var pacer = ArrivalPacer(
+            views[1].site, copier: environment.random(),
+            sleep: { [environment] pause throws(StepError) in
+                try await environment.sleep(for: pause)
+            },
+            notice: { [environment] in environment.log($0, isWarning: false) })
+        for id in plan.ordered(ids) {
             do {
-                // A dead server must not cost the whole wait for each of its volumes.
-                let isDropped = try await environment.retrying(
-                    for: summary.failures.count < 2 ? SiteRoles.patience : .zero
-                ) { () throws(StepError) in
-                    if exchange(&isStale, with: true) { try await refresh() }
-                    return try await resolve(id)
+                let isDropped: Bool
+                if !options.isDryRun, let (volume, remaining) = plan.begin(id) {
+                    try await pacer.awaitAdmission(of: volume, remainingBytes: remaining)
+                    isDropped = try await pacer.holding(volume) { () throws(StepError) in
+                        let isDropped = try await resolvePatiently(id)
+                        await copyAge(of: id)
+                        return isDropped
+                    }
+                } else {
+                    isDropped = try await resolvePatiently(id)
                 }
                 if isDropped { summary.dropped.append(id) }
             } catch {
@@ -97,6 +115,43 @@ package struct Resolver {
             isFenced && options.keeps && !(options.volumes.isEmpty && summary.failures.isEmpty)
         if !options.isDryRun, !summary.staysFenced { try await finish(dropping: summary.dropped) }
         return summary
+    }
+
+    /// Returns whether the primary would get all the files of a volume that it lacks.
+    private func mayCopyWhole(_ id: VolumeID) -> Bool {
+        switch views[1].holding(of: id, ignoringCopies: true) {
+        case .missing, .open: options.keeps
+        case .deleted: options.choice == .keep && !isFenced
+        case .unavailable: false
+        }
+    }
+
+    private mutating func resolvePatiently(_ id: VolumeID) async throws(StepError) -> Bool {
+        var isStale = environment.now - sites[0].askedAt > .seconds(2)
+        // A dead server must not cost the whole wait for each of its volumes.
+        return try await environment.retrying(
+            for: summary.failures.count < 2 ? SiteRoles.patience : .zero
+        ) { () throws(StepError) in
+            if exchange(&isStale, with: true) { try await refresh() }
+            return try await resolve(id)
+        }
+    }
+
+    /// Gives the primary's new copy the age of the site's volume, unless a client has changed it.
+    private mutating func copyAge(of id: VolumeID) async {
+        do {
+            try await environment.retrying(for: SiteRoles.patience) { () throws(StepError) in
+                try await refresh()
+                guard case .open(_, let own) = views[0].holding(of: id, ignoringCopies: true),
+                    case .open(_, let copies) = views[1].holding(of: id, ignoringCopies: true)
+                else { return }
+                let targets = copies.filter { $0.digest == own[0].digest }
+                try await AgeCopy(
+                    from: own[0], of: sites[0], to: targets, of: sites[1], mayAsk: true)?.run()
+            }
+        } catch {
+            environment.log("the age of volume \(id) starts again: \(error)", isWarning: true)
+        }
     }
 
     /// Reads both sites again; their roles must stay those of the first time.

@@ -89,6 +89,15 @@ package final class CopyIntake: Sendable {
         return outcomes
     }
 
+    /// Gives a replica whose copy is complete the age of its original.
+    package func take(_ request: Backdating) async throws(StepError) {
+        let volume = try host.addressed(request.volume, request.openID).volume
+        try await host.environment.run(for: volume.id, isLong: false) {
+            try volume.backdate(
+                to: request.lastWrite, ifDigestIs: (request.digest.sum, request.digest.files))
+        }
+    }
+
     private func apply(
         _ record: RecordFetcher.Outcome, _ file: CopyRequest.File, _ generation: UInt64,
         to volume: Volume

@@ -61,6 +61,8 @@ package final class ReplicaFeed: Sendable {
         entry.hasTTL = !info.ttl.isNone
         entry.damagedFiles = status.damagedFiles
         entry.liveBytes = info.size - min(info.size, info.deletedByteCount)
+        entry.liveFiles = info.files
+        entry.lastWrite = UInt64(clamping: info.modifiedAtSecond)
         entry.maxKey = info.maxKey
         entry.isMarkedReadOnly = volume.isMarkedReadOnly
         entry.digest = head.digest.map { ReplicaDigest(sum: $0.sum, files: $0.files) }

@@ -58,6 +58,8 @@ extension VolumeServerPb_ListChangesResponse {
             message.liveBytes = entry.liveBytes
             if let key = entry.maxKey { message.maxKey = key }
             message.isMarkedReadOnly = entry.isMarkedReadOnly
+            message.liveFiles = entry.liveFiles
+            if let second = entry.lastWrite { message.lastWrite = second }
             return message
         }
     }
@@ -79,6 +81,8 @@ extension VolumeServerPb_ListChangesResponse {
             entry.liveBytes = message.liveBytes
             entry.maxKey = message.hasMaxKey ? message.maxKey : nil
             entry.isMarkedReadOnly = message.isMarkedReadOnly
+            entry.liveFiles = message.liveFiles
+            if message.hasLastWrite { entry.lastWrite = message.lastWrite }
             return entry
         }
         var changes = ServerChanges()

@@ -26,6 +26,10 @@ package struct ReplicaEntry: Sendable, Hashable {
     package var end = DataPosition()
     /// The size of the records that a copy would take; 0 from release 0.5.
     package var liveBytes: UInt64 = 0
+    /// The number of files, which is known even without a ``digest``; 0 from release 0.5.
+    package var liveFiles: UInt64 = 0
+    /// The Unix second of the last upload; `nil` from release 0.5.
+    package var lastWrite: UInt64?
     /// No file of the replica has a larger key; `nil` from release 0.5.
     package var maxKey: NeedleKey?
     package var isMarkedReadOnly = false

@@ -9,6 +9,9 @@ public enum VolumeServerPb_SiteReplicas {
     public static let copyFiles = UnaryMethod<
         VolumeServerPb_CopyFilesRequest, VolumeServerPb_CopyFilesResponse
     >("/volume_server_pb.SiteReplicas/CopyFiles")
+    public static let backdate = UnaryMethod<
+        VolumeServerPb_BackdateRequest, VolumeServerPb_BackdateResponse
+    >("/volume_server_pb.SiteReplicas/Backdate")
 }
 
 /// A place in a list of changes. In a response, it comes with the volumes that have left the list.
@@ -80,7 +83,15 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
         public var files: UInt64 = 0
         public var file: UInt64 = 0
         public var offset: UInt64 = 0
+        public var lastWrite: UInt64 {
+            get { _lastWrite ?? 0 }
+            set { _lastWrite = newValue }
+        }
+        public var hasLastWrite: Bool { _lastWrite != nil }
+        public mutating func clearLastWrite() { _lastWrite = nil }
+        private var _lastWrite: UInt64?
         public var liveBytes: UInt64 = 0
+        public var liveFiles: UInt64 = 0
         public var maxKey: UInt64 {
             get { _maxKey ?? 0 }
             set { _maxKey = newValue }
@@ -106,7 +117,9 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
             case 11: try reader.read(&files)
             case 12: try reader.read(&file)
             case 13: try reader.read(&offset)
+            case 14: try reader.read(&_lastWrite)
             case 15: try reader.read(&liveBytes)
+            case 16: try reader.read(&liveFiles)
             case 17: try reader.read(&_maxKey)
             case 18: try reader.read(&isMarkedReadOnly)
             default: reader.keep()
@@ -126,7 +139,9 @@ public struct VolumeServerPb_ListChangesResponse: WireMessage {
             writer.write(11, files)
             writer.write(12, file)
             writer.write(13, offset)
+            writer.write(14, _lastWrite)
             writer.write(15, liveBytes)
+            writer.write(16, liveFiles)
             writer.write(17, _maxKey)
             writer.write(18, isMarkedReadOnly)
         }
@@ -241,5 +256,58 @@ public struct VolumeServerPb_CopyFilesResponse: WireMessage {
         writer.write(1, _errorKind)
         writer.write(2, error)
         writer.write(3, outcomes)
+    }
+}
+
+/// Gives a replica the Unix second of its original's last upload, if it still has this sum and these files.
+public struct VolumeServerPb_BackdateRequest: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var openID: UInt64 = 0
+    public var sum: UInt64 = 0
+    public var files: UInt64 = 0
+    public var lastWrite: UInt64 = 0
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&openID)
+        case 3: try reader.read(&sum)
+        case 4: try reader.read(&files)
+        case 5: try reader.read(&lastWrite)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, openID)
+        writer.write(3, sum)
+        writer.write(4, files)
+        writer.write(5, lastWrite)
+    }
+}
+
+/// The error is that of a replica which could not store its age.
+public struct VolumeServerPb_BackdateResponse: WireMessage {
+    public var errorKind: UInt32 {
+        get { _errorKind ?? 0 }
+        set { _errorKind = newValue }
+    }
+    public var hasErrorKind: Bool { _errorKind != nil }
+    public mutating func clearErrorKind() { _errorKind = nil }
+    private var _errorKind: UInt32?
+    public var error = ""
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&_errorKind)
+        case 2: try reader.read(&error)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, _errorKind)
+        writer.write(2, error)
     }
 }

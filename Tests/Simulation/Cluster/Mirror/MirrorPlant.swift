@@ -17,6 +17,7 @@ enum MirrorPlant: CaseIterable {
     case unconditionalCopy, conditionAfterFetch
     case otherCookieReplaces, sameKeyBands
     case followsWithoutResolve, resolveIgnoresSync
+    case admitsEveryVolume, ageIsLost, holdIsIgnored
     case copyRestartsTTL, deleteTakesChunks
     case adviceAppliesDeletes, vacuumKeepsTombstones, promotionForgetsKeys, refillIgnoresDeletion
 

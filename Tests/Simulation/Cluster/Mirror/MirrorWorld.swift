@@ -15,14 +15,17 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     let world: World
     private(set) lazy var a = SimulatedSite("A", world, self)
     private(set) lazy var b = SimulatedSite(
-        "B", World(seed: ~world.seed, timeline: world.timeline), self)
+        "B", World(seed: ~world.seed, hasErasure: world.hasErasure, timeline: world.timeline), self)
     private(set) lazy var ledger = MirrorLedger(self)
     private(set) var processes: [Task<Void, Never>] = []
     private(set) var isResolving = false
+    /// The number of bytes that follow the version's number in each upload.
+    var padding = 0
     private var split: (syncedAt: Ticks, forcedAt: Ticks)?
 
-    init(seed: UInt64, plant: MirrorPlant? = nil) {
-        (world, self.plant) = (World(seed: seed), plant)
+    init(seed: UInt64, plant: MirrorPlant? = nil, hasErasure: Bool = false) {
+        world = World(seed: seed, hasErasure: hasErasure)
+        self.plant = plant
     }
 
     var sites: [SimulatedSite] { [a, b] }

@@ -5,6 +5,7 @@ import Platform
 import ReplicaControl
 
 @testable import Cluster
+@testable import Needles
 @testable import Replication
 
 /// One cluster of a mirror, and the faulty link over which the mirror reaches it.
@@ -144,6 +145,42 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
             for server in world.machines.compactMap(\.server) {
                 server.after(world.pick(1...700) * millisecond) { server.statusChanged() }
             }
+        }
+    }
+
+    private func reception() throws -> Reception {
+        guard let leader = world.leader, !leader.hasEnded else {
+            throw StepError(.unreachable, "no leader")
+        }
+        return Reception(leader, defaultReplication: .init(stored: replication))
+    }
+
+    func forecastRoom(for volumes: [ArrivingVolume]) async throws(StepError) -> RoomForecast? {
+        try await call { [self] in try reception().forecast(volumes) }
+    }
+
+    func admit(_ request: ArrivalRequest) async throws(StepError) -> ArrivalReply {
+        try await call { [self] in
+            var request = request
+            if plant == .holdIsIgnored { request.held = [] }
+            var reply = try reception().admit(request)
+            if plant == .admitsEveryVolume { reply.count = request.wanted.count }
+            return reply
+        }
+    }
+
+    func backdate(_ request: Backdating, on server: PeerAddress) async throws(StepError) {
+        try await call(on: server) { [self] in
+            guard plant != .ageIsLost else { return }
+            let service = try service(server)
+            try await service.intake.take(request)
+            service.server.statusChanged()
+        }
+    }
+
+    func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64 {
+        try await call(on: server) { [self] in
+            UInt64(try service(server).server.volumes[volume]?.info.modifiedAtSecond ?? 0)
         }
     }
 

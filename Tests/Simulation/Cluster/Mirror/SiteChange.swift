@@ -66,7 +66,9 @@ struct SiteChange: Change {
                     if case .failure(.notFound) = $0 { result.value = .success(()) }
                 }
             case .client(let version):
-                var content = NeedleContent(body: .bytes(ByteBuffer(string: "<\(version.number)>")))
+                let text =
+                    "<\(version.number)>" + String(repeating: ".", count: site.mirror.padding)
+                var content = NeedleContent(body: .bytes(ByteBuffer(string: text)))
                 content.lastModified = UInt64((World.origin + version.began) / second)
                 volume.write(
                     key, cookie: version.file.cookie,

@@ -1,0 +1,118 @@
+internal import AdminClient
+internal import ClusterClient
+internal import Model
+internal import Needles
+internal import Platform
+internal import ReplicaControl
+
+/// The order in which a restore takes its volumes, and the leader's estimate of whether they fit.
+struct RestorePlan {
+    private(set) var backups: [VolumeBackup]
+    /// The volumes that the restore is going to create.
+    private var absent: [VolumeID: ArrivingVolume] = [:]
+    private var totalBytes: UInt64 = 0, begunBytes: UInt64 = 0
+    private var forecast = RoomForecast()
+    private let run: RestoreRun
+
+    init(_ backups: [VolumeBackup], for run: RestoreRun) async {
+        self.backups = backups
+        self.run = run
+        for backup in backups where await isToBeCreated(backup) {
+            absent[backup.volume] = ArrivingVolume(backup, run.options)
+        }
+        do {
+            if !absent.isEmpty { try await estimate() }
+        } catch {
+            forecast = RoomForecast()
+            run.reader.directory.console.notice("cannot tell whether the volumes fit: \(error)")
+        }
+        totalBytes = absent.values.reduce(0) { $0 &+ $1.bytes }
+    }
+
+    private func isToBeCreated(_ backup: VolumeBackup) async -> Bool {
+        do {
+            guard let row = try await run.target.volume(backup.volume) else { return true }
+            return !row.hasMembers && !row.mayHaveNewerFiles(run.options)
+        } catch {
+            // The volume's own restore meets the failure again, and reports it.
+            return false
+        }
+    }
+
+    private func ask(_ change: (inout ArrivingVolume) -> Void = { _ in }) async throws
+        -> RoomForecast
+    {
+        var volumes = absent.values.sorted { $0.id < $1.id }
+        for index in volumes.indices { change(&volumes[index]) }
+        return try await run.target.forecastRoom(for: volumes) ?? RoomForecast()
+    }
+
+    /// Only a scan finds a volume's age, so that is left out unless the outcome depends on it.
+    private mutating func estimate() async throws {
+        forecast = try await ask()
+        guard !forecast.shortage.isEmpty else { return }
+        let mayShrink = try await ask { $0.ageSeconds = nil }.withSteps
+        for backup in backups
+        where absent[backup.volume] != nil
+            && (mayShrink.contains(backup.volume) || !backup.ttl.isEmpty)
+        {
+            let volume = try? run.reader.open(backup)
+            let isSkipped = try !backup.ttl.isEmpty && volume?.image.hasFiles() == false
+            absent[backup.volume] = isSkipped ? nil : volume.map { ArrivingVolume($0, run.options) }
+        }
+        forecast = try await ask()
+        let first = forecast.withSteps
+        backups =
+            backups.filter { first.contains($0.volume) }
+            + backups.filter { !first.contains($0.volume) }
+    }
+
+    /// Says which rules the cluster lacks and whether the volumes fit, and throws if they cannot.
+    ///
+    /// Only an operator applies the saved rules, because they may start jobs.
+    func check(missingRules: [CollectionRule]) throws {
+        let console = run.reader.directory.console
+        let warning = forecast.warning(about: run.target.name)
+        let lack = "the cluster lacks \(Quantity.count(missingRules.count, "rule")) of the backup"
+        let command = run.commands.weed(
+            "collection set -from=\(SavedRules(in: run.reader.directory).path.shellWord)")
+        let rulesMayHelp = warning != nil && missingRules.contains(where: \.hasLifeCycle)
+        if !missingRules.isEmpty, !rulesMayHelp {
+            console.notice("\(lack): after the restore, run \(command)")
+        }
+        guard var text = warning else { return }
+        if rulesMayHelp {
+            text =
+                "\(lack), which may let its volumes fit: run \(command), and then the restore again. "
+                + "Without that, \(text)"
+        }
+        guard forecast.isCertain, !run.options.isPartial else { return console.notice(text) }
+        throw ClientFailure("\(text). Nothing was restored; -partial restores the volumes that fit")
+    }
+
+    /// Notes that a volume's turn has come, and returns the size of it and the later ones.
+    mutating func begin(_ id: VolumeID) -> UInt64 {
+        defer { begunBytes &+= absent[id]?.bytes ?? 0 }
+        return totalBytes &- begunBytes
+    }
+}
+
+extension ArrivingVolume {
+    /// Describes a volume that has not been scanned, as one that is too young for any step.
+    fileprivate init(_ backup: VolumeBackup, _ options: RestoreOptions) {
+        self.init(
+            id: backup.volume, collection: backup.collection, bytes: backup.content?.length ?? 0,
+            files: 0)
+        ageSeconds = 0
+        replication = options.replication ?? backup.info.replication
+        diskType = DiskTypeName.inner(options.diskType ?? backup.diskType)
+    }
+
+    init(_ volume: VerifiedVolume, _ options: RestoreOptions) {
+        self.init(volume.backup, options)
+        let now = WallClock.seconds
+        liveBytes = volume.image.liveBytes
+        files = volume.image.fileCount
+        ageSeconds = now - min(now, volume.image.lastWrite)
+    }
+}

@@ -1,0 +1,140 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Decides whether the copy of a volume may begin, or has to wait for room that steps will free.
+///
+/// A copy arrives as full replicas, and only a disk with room to spare can encode them. So a volume
+/// begins at once only while that room is left. Otherwise the earlier ones take their steps first.
+struct ArrivalPlanner<Map: ClusterMap> {
+    /// How many replicas of a volume a disk must have room for.
+    private enum Margin: UInt64, CaseIterable {
+        /// One more than the step needs, so that several steps can run beside the copies.
+        case ample = 4
+        /// The replica, the reserve to vacuum it, and its shards with their reserve.
+        case forStep = 3
+        case bare = 1
+    }
+
+    private let planner: Planner<Map>
+    private let volume: ArrivingVolume
+    private let settings: ArrivalSettings
+    let destination: Destination
+    /// The other arrivals.
+    private let entries: [ArrivalTable.Entry]
+    /// The room on the disks that would get the volume, less the size of the other arrivals.
+    ///
+    /// The claims of steps are left out, because the margins are for them.
+    private var rooms: [Room] = []
+
+    private var now: Duration { planner.conditions.now }
+
+    init(_ planner: Planner<Map>, for volume: ArrivingVolume, _ settings: ArrivalSettings) {
+        self.planner = planner
+        self.volume = volume
+        self.settings = settings
+        destination = Destination(of: volume, settings)
+        entries = planner.scheduler.arrivals.entries.filter { $0.volume.id != volume.id }
+        let type = destination.firstDiskType
+        rooms = (settings.servers[type] ?? []).map {
+            Room(of: $0, diskType: type, planner.map)
+        }
+        for entry in entries where entry.isRecent(at: now) { deduct(entry) }
+    }
+
+    private mutating func deduct(_ entry: ArrivalTable.Entry) {
+        let other = Destination(of: entry.volume, settings)
+        let set = ReplicaSet(entry.volume.id, in: planner.map)
+        guard other.firstDiskType == destination.firstDiskType, set?.isEncoded != true else {
+            return
+        }
+        let members = set?.members ?? []
+        // Until a replica is placed, it may go to any server.
+        let isUnplaced = entry.isHeld(at: now) && members.count < other.replication.copies
+        for index in rooms.indices {
+            let key = rooms[index].server.key
+            let member = members.first { $0.server.key == key }
+            guard member != nil || isUnplaced else { continue }
+            // A measurement may or may not include what has been written so far.
+            let claim = RoomClaim(
+                entry.volume.bytes, on: key, in: member?.directory, diskType: other.firstDiskType)
+            rooms[index].take(member == nil ? claim.reserving(for: entry.volume.id) : claim)
+        }
+    }
+
+    /// Returns the servers that have room for a replica with a margin, if the volume can be placed on them.
+    private func servers(with margin: Margin) -> [ConnectedServer]? {
+        // The steps of larger volumes need their room too.
+        let largest = entries.map(\.volume.replicaSize).reduce(volume.replicaSize, max)
+        let bytes = volume.replicaSize + (margin.rawValue - 1) * largest
+        // Shards need a free slot as well.
+        let slots = margin == .bare ? 1 : 2
+        let found = rooms.filter { room in
+            room.roomiest(needsSlot: true) { $0.freeSlots >= slots }?.space.usableBytes ?? 0
+                >= bytes
+        }.map(\.server)
+        return Spread.bytes(destination.replication, on: found.map { ($0.location, 1) }) > 0
+            ? found : nil
+    }
+
+    /// The servers that should get the replicas, or `nil` if too few have room.
+    var preferredServers: [ConnectedServer]? { Margin.allCases.lazy.compactMap(servers).first }
+
+    /// Returns why the volume has to wait, or `nil` if it may begin.
+    ///
+    /// With nothing to wait for, a volume begins even if it does not seem to fit. Its size is only an
+    /// estimate, and the servers refuse what they have no room for.
+    func delay(remainingBytes: UInt64) -> ArrivalReply? {
+        guard !planner.conditions.isWarmingUp else { return ArrivalReply(count: 0) }
+        guard servers(with: .ample) == nil else { return nil }
+        var delay = ArrivalReply(count: 0)
+        let isArriving = entries.contains { $0.isHeld(at: now) && !$0.volume.isStalled }
+        // Other volumes' steps may never end, so only a copy that needs their room waits for them.
+        let needsSteps =
+            remainingBytes &+ volume.replicaSize
+            > Spread.bytes(
+                destination.replication, on: rooms.map { ($0.server.location, $0.usableBytes) })
+        let running = planner.scheduler.runningSteps.first {
+            needsSteps || planner.scheduler.arrivals[$0.volume] != nil
+        }
+        if let id = running?.volume ?? entries.first(where: awaitsStep)?.volume.id {
+            delay.delay =
+                "volume \(volume.id) waits for room, until volume \(id) has been encoded, moved or tiered"
+            return delay
+        }
+        let blocked = planner.scheduler.blockedSteps.first
+        let hasJustArrived = entries.contains { !$0.isHeld(at: now) && $0.isRecent(at: now) }
+        // Heartbeats may not show yet what a step has freed, or that a copy makes an early move due.
+        if isArriving || hasStepJustEnded && blocked != nil
+            || (hasStepJustEnded || hasJustArrived) && servers(with: .bare) == nil
+        {
+            return delay
+        }
+        // The last room is kept for a blocked step, because without it the step could never run.
+        guard needsSteps, servers(with: .forStep) == nil, let blocked else { return nil }
+        delay.isBlocked = true
+        delay.delay =
+            "volume \(volume.id) needs room that volume \(blocked.volume) would free, "
+            + "but the step of its rule cannot run: \(blocked.reason)"
+        return delay
+    }
+
+    /// Returns whether a volume has arrived, and is about to take a step.
+    private func awaitsStep(_ entry: ArrivalTable.Entry) -> Bool {
+        guard !entry.isHeld(at: now), let set = ReplicaSet(entry.volume.id, in: planner.map),
+            set.isLive, planner.scheduler.notes[set.id]?.blockedStep == nil
+        else { return false }
+        let lifeCycle = LifeCycle(planner: planner, set: set)
+        if let step = lifeCycle.dueStep { return lifeCycle.obstacle(to: step) == nil }
+        // The heartbeat with the volume's age may still be under way.
+        let expected = Destination(of: entry.volume, settings)
+        return entry.isRecent(at: now) && !set.isEncoded
+            && (expected.form != .plain || expected.obstacle != nil)
+    }
+
+    private var hasStepJustEnded: Bool {
+        let since = now - RoomClaims.reportDelay
+        return planner.scheduler.ended.reversed().prefix { $0.endedAt ?? since > since }
+            .contains(where: \.isStep)
+    }
+}

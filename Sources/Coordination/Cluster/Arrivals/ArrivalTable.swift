@@ -1,0 +1,71 @@
+internal import Model
+internal import ReplicaControl
+
+/// The volumes that are being copied into the cluster, and those whose copy has recently ended.
+///
+/// Copiers repeat their requests, so a new leader learns the table again.
+struct ArrivalTable: Sendable {
+    struct Entry: Sendable {
+        var volume: ArrivingVolume
+        var copier: UInt64
+        /// The end of the lease, or the time at which the copier has reported the end of the copy.
+        var endsAt: Duration
+
+        func isHeld(at now: Duration) -> Bool { now < endsAt }
+        /// Returns whether heartbeats may not show all of the copy yet.
+        func isRecent(at now: Duration) -> Bool { now < endsAt + RoomClaims.reportDelay }
+    }
+
+    /// The maximum number of entries; the ones that have ended first make way.
+    private static let limit = 2 * ArrivalRequest.volumeLimit
+    /// How long a step that is due may take to start while no other one runs.
+    private static let stepDelay = Duration.seconds(60)
+
+    private var byVolume: [VolumeID: Entry] = [:]
+
+    var isEmpty: Bool { byVolume.isEmpty }
+    /// The entries, by the ids of their volumes.
+    var entries: [Entry] { byVolume.values.sorted { $0.volume.id < $1.volume.id } }
+
+    subscript(id: VolumeID) -> Entry? { byVolume[id] }
+
+    /// Renews the copier's `volumes`, ends its other ones, and returns those.
+    mutating func hold(only volumes: [ArrivingVolume], for copier: UInt64, now: Duration)
+        -> [VolumeID]
+    {
+        let kept = Set(volumes.map(\.id))
+        let ended = entries.filter {
+            $0.copier == copier && $0.isHeld(at: now) && !kept.contains($0.volume.id)
+        }.map(\.volume.id)
+        for id in ended { byVolume[id]?.endsAt = now }
+        for volume in volumes { hold(volume, for: copier, now: now) }
+        return ended
+    }
+
+    mutating func hold(_ volume: ArrivingVolume, for copier: UInt64, now: Duration) {
+        byVolume[volume.id] = Entry(
+            volume: volume, copier: copier, endsAt: now + ArrivalRequest.lease)
+        guard byVolume.count > Self.limit,
+            let oldest = byVolume.min(by: { ($0.value.endsAt, $0.key) < ($1.value.endsAt, $1.key) })
+        else { return }
+        byVolume[oldest.key] = nil
+    }
+
+    /// Forgets the volumes that no copy should wait for any longer, and returns those that have just ended.
+    mutating func expire(now: Duration, areStepsRunning: Bool) -> [VolumeID] {
+        if !areStepsRunning {
+            byVolume = byVolume.filter { now < $0.value.endsAt + Self.stepDelay }
+        }
+        return entries.filter { !$0.isHeld(at: now) && $0.isRecent(at: now) }.map(\.volume.id)
+    }
+}
+
+extension Scheduler {
+    /// The running jobs that move, encode or tier a volume, and so may free room.
+    var runningSteps: [Job] { running.values.filter(\.isStep).sorted { $0.id < $1.id } }
+}
+
+extension Job {
+    /// Whether the job is of a kind that a rule's step starts.
+    var isStep: Bool { kind == .migrate || kind == .encode || kind == .tier }
+}

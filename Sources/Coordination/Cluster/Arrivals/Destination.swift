@@ -1,0 +1,99 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// What the settings of a cluster make of the volumes that arrive in it.
+struct ArrivalSettings: Sendable {
+    let rules: RuleTable
+    let defaultReplication: ReplicaPlacement
+    let scheduler: SchedulerSettings
+    /// The size from which ``SchedulerSettings/encodeAfter`` applies, by disk type.
+    private(set) var fullSizes: [String: Double] = [:]
+    /// The servers that take new data, by disk type.
+    private(set) var servers: [String: [ConnectedServer]] = [:]
+
+    init(_ planner: Planner<some ClusterMap>, defaultReplication: ReplicaPlacement) {
+        let map = planner.map
+        rules = map.catalog.rules
+        self.defaultReplication = defaultReplication
+        scheduler = planner.scheduler.settings
+        for server in map.connectedServers where !map.isDrained(server) {
+            for type in server.diskTypes {
+                servers[type, default: []].append(server)
+                let limit = Double(map.volumeSizeLimit(on: server.key, diskType: type))
+                fullSizes[type] = min(fullSizes[type] ?? .infinity, limit * Intake.nearlyFullShare)
+            }
+        }
+    }
+}
+
+/// Where an arriving volume is created, and what ``LifeCycle`` will make of it at its age.
+///
+/// A volume of unknown age is expected to take every step.
+struct Destination {
+    enum Form: Equatable {
+        case plain
+        case encoded(ShardRatio)
+        case tiered
+    }
+
+    let replication: ReplicaPlacement
+    /// The disk type on which the copy is written, and the one on which it stays.
+    let firstDiskType, diskType: String
+    private(set) var form = Form.plain
+    /// Why a step that is due will not run, if the servers rule it out.
+    private(set) var obstacle: String?
+    /// The disk type to which the volume moves early if its own fills, and whether it is tiered early.
+    let overflowType: String?
+    let overflowsToTier: Bool
+
+    init(of volume: ArrivingVolume, _ settings: ArrivalSettings) {
+        let rule = settings.rules.rule(for: volume.collection)
+        func isDue(_ seconds: UInt64?) -> Bool {
+            seconds.map { $0 <= volume.ageSeconds ?? .max } ?? false
+        }
+        replication = volume.replication ?? rule?.replication ?? settings.defaultReplication
+        let copies = replication.copies
+        let ownType = volume.diskType ?? rule?.diskType ?? ""
+        let moveTo = rule?.moveTo.flatMap { settings.servers[$0]?.count ?? 0 >= copies ? $0 : nil }
+        diskType = isDue(rule?.moveAfterSeconds) ? moveTo ?? ownType : ownType
+        // An old volume skips the fast disks, which it would only pass through.
+        firstDiskType = volume.diskType == nil && volume.ageSeconds != nil ? diskType : ownType
+        overflowType = moveTo == diskType ? nil : moveTo
+        let servers = settings.servers[diskType] ?? []
+        let hasStore = servers.contains(where: \.hasObjectStore)
+        overflowsToTier = rule?.tierAfterSeconds != nil && hasStore
+
+        if isDue(rule?.tierAfterSeconds) {
+            if hasStore {
+                form = .tiered
+            } else {
+                obstacle = "no server has an object store: add [tier] to their security.toml"
+            }
+            return
+        }
+        let quiet = settings.scheduler.encodeAfter.map { UInt64($0.components.seconds) }
+        let isFull = Double(volume.bytes) >= settings.fullSizes[diskType] ?? .infinity
+        let isEncodeDue =
+            rule?.encodeAfter == nil ? isFull && isDue(quiet) : isDue(rule?.encodeAfterSeconds)
+        guard isEncodeDue, rule?.moveTo ?? diskType == diskType else { return }
+        let ratio = rule?.shards ?? settings.scheduler.encodeRatio
+        let needed = (ratio.total + ratio.parity - 1) / ratio.parity
+        let footprint = Footprint(bytes: volume.liveBytes, files: volume.files)
+        if servers.count < needed {
+            obstacle = "\(ratio) shards need \(needed) servers: add servers, or change -shards"
+        } else if copies == 1
+            || footprint.encoded(ratio, copies: ThinSetting.usualCopies.lowerBound)
+                < footprint.plain(copies: copies)
+        {
+            form = .encoded(ratio)
+        }
+    }
+
+    var hasStep: Bool { form != .plain || firstDiskType != diskType }
+}
+
+extension ArrivingVolume {
+    /// The room that one replica takes when it has arrived.
+    var replicaSize: UInt64 { Footprint(bytes: bytes, files: files).plain(copies: 1) }
+}

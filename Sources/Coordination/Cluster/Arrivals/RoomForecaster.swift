@@ -1,0 +1,179 @@
+internal import Allocation
+internal import Model
+internal import ReplicaControl
+
+/// Estimates whether arriving volumes fit once they have taken their steps.
+///
+/// It is made from the leader's state, and computes without that state's lock.
+struct RoomForecaster: Sendable {
+    /// What a server has left on one disk type.
+    private struct Place {
+        let location: Location
+        var bytes: UInt64
+        /// `nil` if the server adds slots as it needs them.
+        var slots: Int?
+        /// For each file system whose `-minFreeSpace` grows with its volumes, the room kept so far.
+        let reserves: [UInt64]
+    }
+
+    /// What volumes need on one disk type.
+    private struct Need {
+        var bytes = 0.0, slots = 0.0
+        /// The size of one replica of all plain volumes, by their setting.
+        var plain: [ReplicaPlacement: Double] = [:]
+        /// The largest volume that arrives here, and its setting.
+        var largest: (volume: ArrivingVolume, replication: ReplicaPlacement)?
+        /// The most that a volume takes only until its step has run.
+        var transit = 0.0
+        var obstacle: String?
+    }
+
+    private let settings: ArrivalSettings
+    private var places: [String: [ServerKey: Place]] = [:]
+    private var volumes: [ArrivingVolume]
+    /// Whether steps of other volumes may yet free room, which the estimate does not count on.
+    private let areStepsRunning: Bool
+
+    init(
+        _ planner: Planner<some ClusterMap>, for listed: [ArrivingVolume],
+        _ settings: ArrivalSettings
+    ) {
+        self.settings = settings
+        volumes = listed
+        areStepsRunning = !planner.scheduler.runningSteps.isEmpty
+        let map = planner.map
+        for (type, servers) in settings.servers {
+            for server in servers {
+                let room = Room(of: server, diskType: type, map)
+                let reserves = room.fileSystems.compactMap { $0.reserve?.replica }
+                let slots = map.capacity(of: server.key, diskType: type).freeVolumes
+                places[type, default: [:]][server.key] = Place(
+                    location: server.location, bytes: room.usableBytes,
+                    slots: map.mayAddSlots(on: server.key, diskType: type) ? nil : max(0, slots),
+                    reserves: reserves)
+            }
+        }
+        // A volume that is partly here, or has yet to take its step, counts with its final size only.
+        let ids = Set(listed.map(\.id))
+        volumes += planner.scheduler.arrivals.entries.map(\.volume).filter {
+            !ids.contains($0.id) && ReplicaSet($0.id, in: map)?.isEncoded == false
+        }
+        for volume in volumes where map.catalog[volume.id] != nil {
+            for member in ReplicaSet(volume.id, in: map)?.members ?? [] {
+                places[member.diskType]?[member.server.key]?.bytes += min(member.localSize, 1 << 46)
+                places[member.diskType]?[member.server.key]?.slots? += 1
+            }
+        }
+    }
+
+    func forecast() -> RoomForecast {
+        var forecast = RoomForecast()
+        var needs: [String: Need] = [:]
+        let available = places.mapValues { $0.values.reduce(0) { $0 + Double($1.bytes) } }
+        let all = volumes.map { (volume: $0, destination: Destination(of: $0, settings)) }
+        func canOverflow(_ destination: Destination) -> Bool {
+            destination.form == .plain
+                && (destination.overflowType != nil || destination.overflowsToTier)
+        }
+        // Volumes that would leave a filling disk early get the room that the others leave.
+        for (volume, destination) in all.filter({ !canOverflow($0.destination) })
+            + all.filter({ canOverflow($0.destination) })
+        {
+            if destination.hasStep { forecast.withSteps.insert(volume.id) }
+            var type = destination.diskType
+            var form = destination.form
+            let size = Double(volume.replicaSize) * Double(destination.replication.copies)
+            func isFull() -> Bool { (needs[type]?.bytes ?? 0) + size > available[type] ?? 0 }
+            if canOverflow(destination) {
+                if isFull() { type = destination.overflowType ?? type }
+                if isFull(), destination.overflowsToTier { form = .tiered }
+            }
+            Self.add(volume, as: form, destination, to: &needs[type, default: Need()])
+        }
+        let shortages = needs.sorted { $0.key < $1.key }.compactMap { type, need in
+            shortage(of: need, on: Array((places[type] ?? [:]).values)).map {
+                (text: "on \(DiskTypeName.shown(type)), \($0.text)", isCertain: $0.isCertain)
+            }
+        }
+        forecast.shortage = shortages.map(\.text).listed(4, separator: "; ")
+        forecast.isCertain = !areStepsRunning && shortages.contains(where: \.isCertain)
+        return forecast
+    }
+
+    private static func add(
+        _ volume: ArrivingVolume, as form: Destination.Form, _ destination: Destination,
+        to need: inout Need
+    ) {
+        let copies = destination.replication.copies
+        let arriving = Double(volume.replicaSize) * Double(copies)
+        let compacted = Footprint(bytes: volume.liveBytes, files: volume.files)
+        switch form {
+        case .plain:
+            need.bytes += arriving
+            need.slots += Double(copies)
+            need.plain[destination.replication, default: 0] += Double(volume.replicaSize)
+        case .encoded(let ratio):
+            need.bytes += Double(
+                compacted.encoded(ratio, copies: max(copies, ThinSetting.usualCopies.lowerBound)))
+            need.slots += Double(ratio.total) / Double(ratio.data)
+        case .tiered: need.bytes += Double(compacted.thin) * Double(copies)
+        }
+        if form != .plain { need.transit = max(need.transit, arriving) }
+        if volume.replicaSize >= need.largest?.volume.replicaSize ?? 0 {
+            need.largest = (volume, destination.replication)
+        }
+        need.obstacle = need.obstacle ?? destination.obstacle
+    }
+
+    private func shortage(of need: Need, on places: [Place]) -> (text: String, isCertain: Bool)? {
+        guard let (largest, setting) = need.largest else { return nil }
+        func size(_ bytes: Double) -> String { Quantity.size(UInt64(min(bytes, 0x1p62))) }
+        func canPlace(_ replication: ReplicaPlacement, bytes: UInt64) -> Bool {
+            Spread.bytes(replication, on: places.map { ($0.location, $0.bytes >= bytes ? 1 : 0) })
+                > 0
+        }
+        let settings = need.plain.keys.sorted { $0.stored < $1.stored } + [setting]
+        if let setting = settings.first(where: { !canPlace($0, bytes: 0) }) {
+            return (
+                "too few servers, racks or data centers are connected for replication \(setting)",
+                false
+            )
+        }
+        let remedy =
+            need.obstacle
+            ?? "add disks or servers, or choose fewer replicas or an earlier encode or tiering"
+        let available = places.reduce(0) { $0 + Double($1.bytes) }
+        let totals = "the volumes need \(size(need.bytes)), and \(size(available)) is free"
+        guard need.bytes <= available else { return ("\(totals): \(remedy)", true) }
+        for setting in settings {
+            let bytes = need.plain[setting] ?? 0
+            let limit = Double(Spread.bytes(setting, on: places.map { ($0.location, $0.bytes) }))
+            guard bytes > limit else { continue }
+            return (
+                "\(size(bytes)) of files need replication \(setting), and the servers' free space "
+                    + "is so uneven that it holds \(size(limit)): \(remedy)", true
+            )
+        }
+        guard canPlace(setting, bytes: largest.replicaSize) else {
+            return (
+                "too few servers have \(Quantity.size(largest.replicaSize)) free for volume \(largest.id): "
+                    + "add disks or servers", false
+            )
+        }
+        let reserves = places.flatMap(\.reserves).reduce(0) {
+            $0 + Double(largest.replicaSize - min(largest.replicaSize, $1))
+        }
+        guard need.bytes + need.transit + reserves <= available else {
+            return (
+                "\(totals), which leaves too little to encode and vacuum them: \(remedy)", false
+            )
+        }
+        let slots = places.compactMap(\.slots)
+        let free = slots.reduce(0, +)
+        guard slots.count == places.count, need.slots > Double(free) else { return nil }
+        return (
+            "the volumes need \(Quantity.count(Int(need.slots.rounded(.up)), "slot")), "
+                + "and the servers have \(free) free: raise their -max", false
+        )
+    }
+}

@@ -1,0 +1,89 @@
+internal import Model
+package import ReplicaControl
+
+/// The volumes that one site has and the other lacks, with the receiving leader's estimate of whether they fit.
+package struct CopyPlan {
+    private var volumes: [VolumeID: ArrivingVolume] = [:]
+    private var remainingBytes: UInt64 = 0
+    private var withSteps: Set<VolumeID> = []
+    /// What the operator should know before the copy begins.
+    private(set) var warning: String?
+
+    /// Plans for those of `ids` of which the target has less than half; both views must be current.
+    init(
+        _ ids: [VolumeID], from source: SiteView, _ sourceSite: SiteOverview, to target: SiteView,
+        _ targetSite: SiteOverview
+    ) async {
+        let lacking = ids.compactMap { ArrivingVolume($0, on: source, sourceSite) }.filter {
+            volume in
+            guard let own = ArrivingVolume(volume.id, on: target, targetSite) else { return true }
+            return volume.files > 0
+                ? own.files < volume.files - volume.files / 2 : own.bytes < volume.bytes / 2
+        }
+        guard !lacking.isEmpty else { return }
+        for volume in lacking {
+            volumes[volume.id] = volume
+            remainingBytes &+= volume.bytes
+        }
+        let name = target.site.name
+        do {
+            guard let forecast = try await target.site.forecastRoom(for: lacking) else {
+                warning =
+                    "\(name) runs an earlier release, which neither checks that the copy fits nor keeps "
+                    + "the age of volumes: upgrade it first if they are encoded or tiered"
+                return
+            }
+            withSteps = forecast.withSteps
+            warning = forecast.warning(about: name)
+        } catch {
+            warning = "cannot tell whether the copy fits on \(name): \(error)"
+        }
+    }
+
+    /// Returns a warning if the volumes of `primary` that a new standby lacks may not fit there.
+    package static func warning(
+        aboutCopyFrom primary: any SiteAccess, to standby: any SiteAccess,
+        _ environment: any MirrorEnvironment
+    ) async throws(StepError) -> String? {
+        let source = SiteView(primary, environment)
+        let target = SiteView(standby, environment)
+        let sites = [try await source.describe().overview, try await target.describe().overview]
+        await source.pollServers()
+        await target.pollServers()
+        let plan = await CopyPlan(
+            source.volumes.sorted(), from: source, sites[0], to: target, sites[1])
+        return plan.warning
+            ?? source.serverFailures.first.map { "cannot tell whether the copy fits: \($0)" }
+    }
+
+    /// Returns the ids in the order in which they should be copied.
+    func ordered(_ ids: [VolumeID]) -> [VolumeID] {
+        ids.filter(withSteps.contains) + ids.filter { !withSteps.contains($0) }
+    }
+
+    /// Returns a planned volume whose turn has come, with the size of it and the later ones.
+    mutating func begin(_ id: VolumeID) -> (volume: ArrivingVolume, remainingBytes: UInt64)? {
+        guard let volume = volumes.removeValue(forKey: id) else { return nil }
+        defer { remainingBytes &-= volume.bytes }
+        return (volume, remainingBytes)
+    }
+}
+
+extension ArrivingVolume {
+    /// Describes a site's volume for the one that is to get a copy, unless it is deleted or empty.
+    init?(_ id: VolumeID, on view: SiteView, _ site: SiteOverview) {
+        let row: CatalogEntry
+        switch view.holding(of: id, ignoringCopies: true) {
+        case .open(let found, _), .unavailable(let found?, _): row = found
+        case .missing, .deleted, .unavailable: return nil
+        }
+        let entries = view.entries(of: id)
+        let files = entries.map { $0.digest?.files ?? $0.liveFiles }.max() ?? 0
+        // Release 0.5 counts no files until the replica has fingerprints.
+        let isCounted = entries.allSatisfy { $0.digest != nil || $0.lastWrite != nil }
+        guard files > 0 || !isCounted else { return nil }
+        self.init(id: id, collection: row.collection, bytes: view.liveBytes(of: id), files: files)
+        let now = site.unixSeconds
+        ageSeconds = entries.compactMap(\.lastWrite).max().map { now - min(now, $0) }
+    }
+}

@@ -1,0 +1,18 @@
+package import Model
+
+/// Asks a server to give a copied replica the age of its original.
+package struct Backdating: Sendable, Hashable {
+    package var volume: VolumeID
+    package var openID: OpenID
+    /// The digest that the replica must still have, so that no later upload loses its date.
+    package var digest: ReplicaDigest
+    /// The Unix second of the original's last upload.
+    package var lastWrite: UInt64
+
+    package init(volume: VolumeID, openID: OpenID, digest: ReplicaDigest, lastWrite: UInt64) {
+        self.volume = volume
+        self.openID = openID
+        self.digest = digest
+        self.lastWrite = lastWrite
+    }
+}
