@@ -169,6 +169,7 @@ def full() -> list[Step]:
             "trees": "TREE_FILES=300 Tests/System/trees.py",
             "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
             "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
+            "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
