@@ -38,7 +38,8 @@ STEPS = {"encode": "-encodeAfter=30d -shards=4+2", "tier": "-tierAfter=30d"}
 
 class SmallDisks(Lab):
     def __init__(self, weed, base, timeout):
-        super().__init__(weed, base, timeout)
+        # One wait can cover a dozen encodes, one after the other.
+        super().__init__(weed, base, 3 * timeout)
         self.mounts = contextlib.ExitStack()
 
     def close(self):
