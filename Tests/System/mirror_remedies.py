@@ -2,11 +2,12 @@
 """Follows each remedy that a mirror prints while clients go on writing, and compares the sites with a ledger.
 
     way_back      a takeover names what comes back and the differing rules; the advised return deletes and revives nothing
+    drop_deleted  the takeover that a dry run advises keeps deleted volumes deleted
     disputes      files that a restored primary has lost are given back, or discarded, and no deleted volume with them
     refill        each site loses its disk, with an empty and a deleted volume among the others
     fence         an interrupted switchover is undone; a promotion warns of read-only marks
     damage        a file that the primary cannot read is named, also by a takeover
-    lost_shards   a standby that cannot read its shards is behind until the files are copied again
+    lost_shards   a standby that cannot read its shards is behind until the files are copied again; a primary is refilled
     backlog       deletes pass more waiting uploads than one request lists
     first_copy    status shows the bytes and the time that are left
     disk_move     vacuumed deletes arrive after their volume has moved to another disk
@@ -87,19 +88,39 @@ def way_back(lab, ledger):
     ledger.cluster = b
     with ledger.traffic():
         check(is_served(b, leaver), "the deleted volume has not come back")
+        ledger.query = "collection=leaver"
+        ledger.upload(3)
         follow(lab, printed_commands(said)[0] + " -yes")
-        check(not is_served(b, leaver), "the deleted volume is still there")
         for fid in recent:
             ledger.change(fid, None)
         b.run("volume vacuum -garbageThreshold=0")
         for node in a.masters + a.servers:
             node.start()
-        said = follow(lab, advice(a, "fenced")[0], says="delete 3 listed files")
+        said = follow(lab, advice(a, "fenced")[0], says="delete 4 listed files")
         ledger.await_changes(10)
     found = ledger.check(excused=unshipped_deletes)
     check(found.revived == set(unshipped_deletes), f"the way back has deleted files in use: {found}")
     subprocess.run(printed_commands(said)[0].replace("weed", lab.weed, 1), shell=True, check=True, cwd=lab.base, capture_output=True)
+    check(not is_served(b, leaver), "the file of the deleted collection is still there")
     compare(lab, ledger, a)
+
+
+def drop_deleted(lab, ledger):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow()
+    ledger.upload(10)
+    leaver = delete_collection(lab, ledger)
+    for node in a.masters + a.servers:
+        node.kill()
+    command, = printed_commands(b.run("mirror promote -force -dryRun", says="first deletes 1 volume"))
+    ledger.cluster = b
+    with ledger.traffic():
+        follow(lab, command, code=1, says="deletes its copy of 1 volume")
+        check(is_served(b, leaver), "the volume was deleted without a confirmation")
+        follow(lab, command + " -yes")
+        ledger.await_changes(10)
+    check(not is_served(b, leaver), "the deleted volume is back")
+    ledger.check()
 
 
 def disputes(lab, ledger):
@@ -164,7 +185,8 @@ def refill(lab, ledger):
     b.join(server)
     a.run("mirror refill", code=1, says="-yes")
     a.run("mirror refill 99999", code=1, says="neither site")
-    a.run("mirror refill -yes", says="copied back")
+    a.run("volume forget", first := min(int(fid.split(",")[0]) for fid in ledger.live()))
+    a.run("mirror refill -yes", says=f"volume {first}")
     a.run("mirror refill", says="no volume is lost")
     compare(lab, ledger, b)
     check(not is_served(a, leaver) and not (a.base / "resolved").exists(), "a deleted volume is back, or a file was saved")
@@ -212,22 +234,26 @@ def damage(lab, ledger):
 
 def lost_shards(lab, ledger):
     a, b = lab.a, lab.b
-    a.start(1), b.start(3), lab.follow("-maxLag=3s")
+    a.start(3), b.start(3), lab.follow("-maxLag=3s")
     volume, = a.grow("cold", "-count=1")
     ledger.fill(volume, 20, 100_000)
-    lab.await_sync(b)
-    b.run("volume encode -shards=2+1", volume), b.settle(3)
-    for server in list(b.servers[:2]):
-        b.stop(server)
-        for path in server.shards(volume):
-            path.unlink()
-        b.join(server)
-    with ledger.traffic():
-        commands = advice(b, "cannot read its shards")
-        check(b.state()["isBehind"] and a.state()["isBehind"], "the lag does not rise")
-        follow(lab, next(command for command in commands if " decode " in command), code=None)
-        ledger.await_changes(10)
-    compare(lab, ledger, b)
+    for site in b, a:
+        lab.await_sync(b)
+        site.run("volume encode -shards=2+1", volume), site.settle(3)
+        for server in list(site.servers[:2]):
+            site.stop(server)
+            for path in server.shards(volume):
+                path.unlink()
+            site.join(server)
+        with ledger.traffic():
+            commands = advice(site, "cannot read its shards" if site is b else "too few shards")
+            check(site is a or (b.state()["isBehind"] and a.state()["isBehind"]), "the lag does not rise")
+            site.run("mirror refill", volume, code=1, says="cannot be read")
+            follow(lab, next(command for command in commands if " decode " in command), code=None)
+            if site is a:
+                follow(lab, advice(a, "cannot be read from any replica")[1], says="copied to the primary")
+            ledger.await_changes(10)
+        compare(lab, ledger, b)
 
 
 def backlog(lab, ledger):
@@ -296,5 +322,5 @@ def stored(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror_remedies", __doc__, [way_back, disputes, refill, fence, damage, lost_shards, backlog, first_copy, disk_move,
+    run_scenarios("mirror_remedies", __doc__, [way_back, drop_deleted, disputes, refill, fence, damage, lost_shards, backlog, first_copy, disk_move,
                                              same_address, stored], Sites, lambda lab, generator: Ledger(lab.a, generator))

@@ -23,13 +23,11 @@ struct LostFilesAdvice {
         }
         steps.append("To list the files\(all.remark): " + advice.command("volume verify \(all)"))
         steps += [
+            advice.view.mirror.flatMap { MirrorAdvice($0, master: advice.master).repair(all.ids) },
             restoreDamaged(volumes.filter { !$0.has(.incomplete) }),
             restoreLostParts(volumes.filter { $0.has(.incomplete) }),
         ].compactMap(\.self)
-        steps.append(
-            advice.view.topology.catalog.site.state.role == .primary
-                ? "A new backup of the standby may have them, unless you delete them here."
-                : "Without a backup, upload them again or delete them.")
+        steps.append("Without a backup, upload them again or delete them.")
         return HealthIssue(
             .unreadable,
             advice.title(.filesLost, "has", "have", "files that cannot be read from any replica"),

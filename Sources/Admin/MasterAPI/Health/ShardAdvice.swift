@@ -181,7 +181,14 @@ struct ShardAdvice {
         return HealthIssue(
             isLost ? .unreadable : Self.effect(kind), advice.title(kind, "has", "have", title),
             seconds: advice.seconds(kind), reasons: Advice.reasons(reasons),
-            remedy: remedy() + (isLost ? ". Then restore those files from a backup, if any." : ""))
+            remedy: remedy() + (isLost ? ". Then \(source)." : ""))
+    }
+
+    /// Where the files come from that a forced decode has given up.
+    private var source: String {
+        advice.view.mirror == nil
+            ? "restore those files from a backup, if any"
+            : "status says how those files come back from the other site"
     }
 
     private static func effect(_ kind: VolumeIssue.Kind?) -> HealthIssue.Effect {

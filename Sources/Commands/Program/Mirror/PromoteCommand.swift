@@ -28,6 +28,8 @@ struct PromoteCommand: Previewable {
         /// These need a confirmation.
         var risks: [String] = []
         var warnings: [String] = []
+        /// The volumes to delete first.
+        var dropped: [VolumeID] = []
 
         func print() {
             for text in risks + warnings {
@@ -39,7 +41,7 @@ struct PromoteCommand: Previewable {
     private let admin: AdminFlags
     private let peer: PeerFlag
     private let timeout: Period
-    private let isForced: Bool, isConfirmed: Bool
+    private let isForced: Bool, dropsDeleted: Bool, isConfirmed: Bool
 
     init(_ flags: FlagReader) {
         admin = AdminFlags(flags, isDestructive: true)
@@ -47,11 +49,17 @@ struct PromoteCommand: Previewable {
         timeout = Period(
             flags, "timeout", default: 60, "The longest time for which changes may stop.")
         isForced = flags.commandLineOnly { $0.isOn("force", "Take over without the other site.") }
+        dropsDeleted = flags.commandLineOnly {
+            $0.isOn(
+                "dropDeleted", "With -force, first delete the volumes that the primary has deleted."
+            )
+        }
         isConfirmed = Confirmation.isGiven(flags)
     }
 
     func check() throws {
         guard timeout.seconds > 0 else { throw UsageError("-timeout must be at least 1s") }
+        guard isForced || !dropsDeleted else { throw UsageError("-dropDeleted needs -force") }
     }
 
     /// Returns the notes for a takeover, or `nil` if the site is the primary already.
@@ -61,9 +69,11 @@ struct PromoteCommand: Previewable {
             throw CommandFailure("\(site.name) is not part of a mirror")
         }
         guard status.state.role != .primary else { return nil }
-        let notes = PromotionNotes(status, of: site)
+        let notes = PromotionNotes(status, of: site, dropsDeleted: dropsDeleted)
+        let isDropping = dropsDeleted && status.state.role == .standby
         return Notes(
-            risks: notes.shortfalls + notes.troubles, warnings: try notes.differingRules(from: nil))
+            risks: notes.shortfalls + notes.troubles, warnings: try notes.differingRules(from: nil),
+            dropped: isDropping ? status.findings.deletedVolumes : [])
     }
 
     private func switchoverNotes(_ site: RemoteSite, _ other: RemoteSite) throws -> Notes {
@@ -118,7 +128,11 @@ struct PromoteCommand: Previewable {
             try switchOver(site, from: peer.site(of: admin.masters))
         } else if let notes = try takeoverNotes(site) {
             try confirm(notes, site)
-            try LiveMirror().run { try await SiteRoles(site, $0).force() }
+            try LiveMirror().run { environment in
+                let roles = SiteRoles(site, environment)
+                try await roles.drop(notes.dropped)
+                try await roles.force()
+            }
             Terminal.error("weed: when the other site returns, its status names the way back")
         }
         try site.print("\(site.name) is the primary: point your clients to it", as: admin.format)

@@ -13,8 +13,11 @@ struct PromotionNotes {
 
     private let status: MirrorStatus
     private let site: RemoteSite
+    /// Whether the listed volumes that the primary has deleted are dropped before a takeover.
+    private let dropsDeleted: Bool
 
-    init(_ status: MirrorStatus, of site: RemoteSite) {
+    init(_ status: MirrorStatus, of site: RemoteSite, dropsDeleted: Bool = false) {
+        self.dropsDeleted = dropsDeleted
         self.status = status
         self.site = site
     }
@@ -22,12 +25,12 @@ struct PromotionNotes {
     private var findings: MirrorFindings { status.findings }
     private var masterFlag: String { "-master=\(site.name.shellWord)" }
 
-    /// The volumes that the primary has deleted, with their collections.
-    private var deletedVolumes: String {
+    /// Describes some of the volumes that the primary has deleted, with their collections.
+    private func deleted(_ count: UInt64) -> String {
         let names = findings.deletedCollections.map {
             $0.isEmpty ? "the default one" : $0.shellWord
         }
-        return "\(Quantity.count(findings.deletedCount, "volume")) that the primary has deleted"
+        return "\(Quantity.count(count, "volume")) that the primary has deleted"
             + (names.isEmpty ? "" : " (collection: \(names.joined(separator: ", ")))")
     }
 
@@ -56,11 +59,17 @@ struct PromotionNotes {
                     + "that a client may have deleted, in volume \(findings.disputedVolumes.ranges)"
             )
         }
-        if findings.deletedCount > 0 {
+        let dropped = dropsDeleted ? UInt64(findings.deletedVolumes.count) : 0
+        if dropped > 0 { all.append("it deletes its copy of \(deleted(dropped))") }
+        if findings.deletedCount > dropped {
+            // Deleting them later would take the uploads that they have got since.
             all.append(
-                "it brings back \(deletedVolumes); to delete "
-                    + "\(Quantity.count(findings.deletedVolumes.count, "volume")) again, run "
-                    + "`weed volume delete \(masterFlag) \(deletedIDs)`")
+                "it brings back \(deleted(findings.deletedCount - dropped)), which then take uploads again"
+                    + (dropped > 0
+                        ? ""
+                        : "; a takeover with `weed mirror promote \(masterFlag) -force -dropDeleted` "
+                            + "first deletes \(Quantity.count(findings.deletedVolumes.count, "volume"))")
+            )
         }
         return all
     }
@@ -69,7 +78,7 @@ struct PromotionNotes {
     var droppedVolumes: [String] {
         guard findings.deletedCount > 0 else { return [] }
         return [
-            "it drops the last copy of \(deletedVolumes); to bring back "
+            "it drops the last copy of \(deleted(findings.deletedCount)); to bring back "
                 + "\(Quantity.count(findings.deletedVolumes.count, "volume")), first run "
                 + "`weed mirror resolve \(masterFlag) -keep -dir=resolved \(deletedIDs)`"
         ]

@@ -15,8 +15,9 @@ struct RefillCommand: Previewable {
             weed mirror refill -master=a1:9333
 
             Run it on the damaged site, once the disk is replaced. It forgets the lost volumes. A primary then \
-            gets their files back from the standby, and a standby from `weed mirror run`. Without ids, the command \
-            takes every volume that has no connected replica, and asks first. It brings back no deleted volume.
+            gets their files back from the standby, and a standby from `weed mirror run`. A primary also gets \
+            the files that it cannot read, and those that the standby disputes. Without ids, the command looks \
+            at every volume, and asks first. It brings back no deleted volume.
             """, DryRun.option(RefillCommand.init))
 
     private let admin: AdminFlags
@@ -83,7 +84,7 @@ struct RefillCommand: Previewable {
         let plan = try plan(other)
         // A server that is only restarting looks like a lost one.
         let isUnnamed = try volumes.ids().isEmpty
-        let isUnfinished = plan.status.state.role == .primary && plan.status.lag == nil
+        let isUnfinished = plan.isPrimary && plan.status.lag == nil
         if case let all = groups(plan, other), !all.isEmpty, isUnnamed || isUnfinished {
             try Confirmation.ask(
                 all.map { "volume \($0.ranges) would be \($1)" }.joined(separator: "; "),

@@ -115,9 +115,8 @@ struct ResolveCommand: Previewable {
         }
         if !summary.returning.isEmpty {
             lines.append(
-                "The primary still has \(Quantity.count(summary.returning.count, "volume")) that this site "
-                    + "had deleted. To delete that on both: `weed volume delete \(flag) "
-                    + "\(summary.returning.ranges.filter { $0 != "," })`")
+                "volume \(summary.returning.ranges): deleted on this site, but still in use on the primary"
+            )
         }
         if account[.unapplied] > 0 {
             lines.append(

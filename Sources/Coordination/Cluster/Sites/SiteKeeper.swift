@@ -124,11 +124,13 @@ package struct SiteKeeper: Sendable {
     }
 
     /// Makes a standby's lag unknown before it gives up a volume, because no process may be there to notice.
-    static func noteLoss(_ environment: any ClusterEnvironment) async throws(StepError) {
+    static func noteLoss(of id: VolumeID, _ environment: any ClusterEnvironment)
+        async throws(StepError)
+    {
         let (old, now) = try environment.withState { _, map, conditions in
             (map.catalog.site, conditions.now)
         }
-        guard old.state.role == .standby else { return }
+        guard old.state.role == .standby, try !environment.siteMemory.isDropping(id) else { return }
         try environment.siteMemory.noteLoss(old, at: now)
         var new = old
         new.syncedAt = 0
@@ -199,6 +201,8 @@ package struct SiteKeeper: Sendable {
             try await resources.createVolume(entry)
             return nil
         case (.deleteVolume(let id), .standby):
+            memory.setDropping(id, true)
+            defer { memory.setDropping(id, false) }
             try await run(.delete, for: id)
             return nil
         case (.forgetVolume(let id), _):

@@ -40,6 +40,8 @@ package final class SiteMemory: Sendable {
 
     let term: UInt64
     private let heard = Mutex(Heard())
+    /// The volumes that are being deleted for the mirror, which the standby need not have.
+    private let dropping = Mutex<Set<VolumeID>>([])
     private let ruleLines = Mutex((rules: RuleTable(), lines: [String]()))
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
@@ -86,6 +88,12 @@ package final class SiteMemory: Sendable {
             return true
         }
     }
+
+    func setDropping(_ id: VolumeID, _ isDropping: Bool) {
+        dropping.withLock { if isDropping { $0.insert(id) } else { $0.remove(id) } }
+    }
+
+    func isDropping(_ id: VolumeID) -> Bool { dropping.withLock { $0.contains(id) } }
 
     func noteLoss(_ record: SiteRecord, at now: Duration) {
         heard.withLock {

@@ -120,12 +120,19 @@ struct JobRun: Sendable {
         }
     }
 
+    /// Returns whether the job's change of the catalog gives up files that the volume has had.
+    private func givesUpFiles() throws(StepError) -> Bool {
+        switch job.kind {
+        case .forget, .accept: try currentReplicas().members.isEmpty
+        case .delete: try currentReplicas().isLive
+        default: false
+        }
+    }
+
     private mutating func perform(_ step: Step) async throws(StepError) {
         switch step {
         case .record(let change):
-            if [.forget, .accept].contains(job.kind), try currentReplicas().members.isEmpty {
-                try await SiteKeeper.noteLoss(environment)
-            }
+            if try givesUpFiles() { try await SiteKeeper.noteLoss(of: id, environment) }
             try await record(change)
         case .create(let servers, let preallocate, let timeout):
             try await create(on: servers, preallocate: preallocate, timeout: timeout)

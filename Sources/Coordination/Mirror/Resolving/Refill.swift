@@ -1,7 +1,8 @@
 package import Model
 package import ReplicaControl
+internal import Synchronization
 
-/// Replaces the volumes that a site has lost with those of the other site.
+/// Replaces the volumes and files that a site has lost with those of the other site.
 ///
 /// A volume is forgotten only once the other site's state of it is known. An interrupted run can be
 /// repeated with the same volumes.
@@ -11,10 +12,24 @@ package struct Refill {
         package var status = MirrorStatus()
         /// The volumes that the site still waits for, and has to forget.
         package var lost: [VolumeID] = []
-        /// The volumes of which the other site has files.
+        /// The volumes of which the other site has files that the site lacks or cannot read.
         package var available: [VolumeID] = []
         /// The volumes that stay as they are, because the other site cannot replace them.
         package var failures: [(volume: VolumeID, reason: String)] = []
+
+        package var isPrimary: Bool { status.state.role == .primary }
+    }
+
+    /// Finds the volumes to which a dry run would copy files.
+    private final class Survey: ResolutionOutput {
+        let volumes = Mutex<Set<VolumeID>>([])
+
+        func save(_: PeerReadReply.Piece, at _: UInt64, of _: VolumeID, isFromPrimary _: Bool) {}
+        func sync() {}
+
+        func note(_ resolution: Resolution, of file: FileID) {
+            if resolution == .copied { volumes.withLock { _ = $0.insert(file.volume) } }
+        }
     }
 
     private let own: SiteView
@@ -29,7 +44,7 @@ package struct Refill {
         self.environment = environment
     }
 
-    /// Plans for the given volumes, or without any, for all that have no replica on the site.
+    /// Plans for the given volumes, or without any, for all.
     package func plan(for named: [VolumeID]) async throws(StepError) -> Plan {
         let sites = try await environment.retrying(for: SiteRoles.patience) {
             () throws(StepError) in try await refresh()
@@ -42,8 +57,31 @@ package struct Refill {
         // The site that has lost its masters too knows no lag, so the other one's counts.
         if plan.status.state.role == .primary { plan.status.lag = sites[1].status.lag }
         let all = own.volumes.union(other.volumes).sorted()
-        for id in named.isEmpty ? all.filter({ own.entries(of: $0).isEmpty }) : named {
-            add(id, to: &plan)
+        var present: [VolumeID] = []
+        for id in named.isEmpty ? all : named {
+            switch own.holding(of: id, ignoringCopies: true) {
+            case .deleted: break
+            case .unavailable:
+                if !named.isEmpty || own.entries(of: id).isEmpty {
+                    add(id, isLost: true, to: &plan)
+                }
+            case .missing: if plan.isPrimary { add(id, isLost: false, to: &plan) }
+            case .open where own.isUnreadable(id):
+                plan.failures.append(
+                    (
+                        id,
+                        "its shards or objects cannot be read: first follow "
+                            + "`weed status -master=\(own.site.name.shellWord)`"
+                    ))
+            case .open: if plan.isPrimary { present.append(id) }
+            }
+        }
+        // An interrupted run leaves a volume that is present, and lacks files all the same.
+        if !present.isEmpty {
+            let survey = Survey()
+            plan.failures += try await resolve(present, isDryRun: true, survey)
+            plan.available = (plan.available + survey.volumes.withLock { $0 }).sorted()
+            plan.dropFailed()
         }
         let ids = Set(plan.available + plan.lost).sorted()
         if let warning = await CopyPlan(ids, from: other, sites[1], to: own, sites[0]).warning {
@@ -64,14 +102,7 @@ package struct Refill {
         return sites
     }
 
-    private func add(_ id: VolumeID, to plan: inout Plan) {
-        let isPrimary = plan.status.state.role == .primary
-        var isLost = false
-        switch own.holding(of: id, ignoringCopies: true) {
-        case .deleted: return
-        case .unavailable: isLost = true
-        case .missing, .open: guard isPrimary else { return }
-        }
+    private func add(_ id: VolumeID, isLost: Bool, to plan: inout Plan) {
         switch other.holding(of: id, ignoringCopies: true) {
         case .unavailable(_, let reason):
             return plan.failures.append((id, "on \(other.site.name), it \(reason)"))
@@ -80,7 +111,7 @@ package struct Refill {
                 (id, "\(other.site.name) cannot read its shards or objects"))
         case .open(_, let replicas) where replicas[0].digest.files > 0: plan.available.append(id)
         case .open, .missing, .deleted:
-            guard isLost, isPrimary, plan.status.lag == nil else { break }
+            guard isLost, plan.isPrimary, plan.status.lag == nil else { break }
             return plan.failures.append(
                 (
                     id,
@@ -105,14 +136,22 @@ package struct Refill {
             }
         }
         result.dropFailed()
-        guard plan.status.state.role == .primary, !result.available.isEmpty else { return result }
-        var options = Resolver.Options(.keepUploads)
-        options.volumes = result.available
-        options.warnsOfRoom = false
-        var resolver = Resolver(other.site, primary: own.site, options, output: output, environment)
-        result.failures += try await resolver.run().failures
+        guard plan.isPrimary, !result.available.isEmpty else { return result }
+        result.failures += try await resolve(result.available, isDryRun: false, output)
         result.dropFailed()
         return result
+    }
+
+    /// Gives the primary what it lacks of these volumes, and returns those that fail.
+    private func resolve(_ ids: [VolumeID], isDryRun: Bool, _ output: any ResolutionOutput)
+        async throws(StepError) -> [(volume: VolumeID, reason: String)]
+    {
+        var options = Resolver.Options(.keepUploads)
+        options.volumes = ids
+        options.isDryRun = isDryRun
+        options.warnsOfRoom = false
+        var resolver = Resolver(other.site, primary: own.site, options, output: output, environment)
+        return try await resolver.run().failures
     }
 
     private func forget(_ id: VolumeID, in state: SiteState) async throws(StepError) {

@@ -1,5 +1,6 @@
 package import Model
 package import ReplicaControl
+internal import Replication
 
 /// Settles what only a standby or an old primary has, so that it can follow the primary again.
 package struct Resolver {
@@ -35,7 +36,7 @@ package struct Resolver {
         package var absent: [VolumeID] = []
         /// The volumes that the primary has deleted, and is given again.
         package var undeleted: [VolumeID] = []
-        /// The volumes that the site has deleted, and will be given again by the primary.
+        /// The volumes that the site has deleted, and whose files the primary still has.
         package var returning: [VolumeID] = []
         package var wasFenced = false
         package var staysFenced = false
@@ -49,6 +50,8 @@ package struct Resolver {
     private var sites: [TimedOverview] = []
     private var created: Set<VolumeID> = []
     private var summary = Summary()
+    /// The primary's ``SiteNote/largestKey`` from before this run.
+    private var keyAtPromotion: NeedleKey?
 
     package init(
         _ site: any SiteAccess, primary: any SiteAccess, _ options: Options,
@@ -79,6 +82,7 @@ package struct Resolver {
             )
         }
         summary.wasFenced = isFenced
+        try await takeKeyAtPromotion()
         let ids = options.volumes.isEmpty ? known.sorted() : options.volumes
         var plan = await CopyPlan(
             ids.filter(mayCopyWhole), from: views[0], sites[0].overview, to: views[1],
@@ -115,6 +119,39 @@ package struct Resolver {
             isFenced && options.keeps && !(options.volumes.isEmpty && summary.failures.isEmpty)
         if !options.isDryRun, !summary.staysFenced { try await finish(dropping: summary.dropped) }
         return summary
+    }
+
+    /// Reads the key, and withdraws it for later runs, because this one gives the primary larger ones.
+    private mutating func takeKeyAtPromotion() async throws(StepError) {
+        keyAtPromotion = sites[1].overview.keyAtPromotion
+        guard isFenced, options.keeps, !options.isDryRun, keyAtPromotion != nil else { return }
+        let primary = views[1].site
+        let request = SiteRequest(largestKey: .max, of: sites[1].state)
+        try await environment.retrying(for: SiteRoles.patience) { () throws(StepError) in
+            try await primary.change(request)
+            guard try await primary.describe().keyAtPromotion == .max else {
+                throw StepError(.failed, "\(primary.name) could not note that files are coming")
+            }
+        }
+    }
+
+    /// Lists the files that the primary took over with a volume, which the site had deleted.
+    ///
+    /// The volume itself must stay, because the primary's clients have gone on using it.
+    private func listDeletes(in replica: SiteReplica) async throws(StepError) {
+        let promotedAt = history.primarySince
+        try await replica.forEachDifference(from: nil) { rows throws(StepError) in
+            let states = try await KeyStates(rows.map(\.key), on: replica, environment)
+            for file in rows.compactMap({ states.file($0.key) }) {
+                guard let cookie = file.cookie, let time = states.time(of: file), let promotedAt,
+                    time < promotedAt
+                else { continue }
+                output.note(
+                    .unapplied,
+                    of: FileID(volume: replica.entry.volume, key: file.key, cookie: cookie))
+            }
+            if !options.isDryRun { try output.sync() }
+        }
     }
 
     /// Returns whether the primary would get all the files of a volume that it lacks.
@@ -193,7 +230,7 @@ package struct Resolver {
                 synced.map { $0 - Verdict.tolerance }, own.time(ofAge: own.overview.promotionAge)),
             primarySince: later(synced, primary.time(ofAge: primary.overview.promotionAge)),
             copiedUpTo: primary.time(ofAge: primary.overview.status.lag),
-            keyAtPromotion: primary.overview.keyAtPromotion)
+            keyAtPromotion: keyAtPromotion)
     }
 
     /// Resolves a volume, and returns whether the site has to drop it.
@@ -206,6 +243,7 @@ package struct Resolver {
         if isFenced, case .deleted(let row) = mine, case .open(let other, let all) = theirs,
             other.matches(row), all[0].digest.files > 0
         {
+            if options.keeps { try await listDeletes(in: all[0]) }
             summary.returning.append(id)
         }
         guard case .open(let row, let replicas) = mine else { return false }
@@ -214,7 +252,8 @@ package struct Resolver {
         case .unavailable(_, let reason):
             throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
         case .open(let other, let all) where other.matches(row):
-            guard all.contains(where: { $0.digest != replicas[0].digest }) else { return false }
+            let differs = all.contains { $0.digest != replicas[0].digest }
+            guard differs || all[0].entry.damagedFiles > 0 else { return false }
             (primary, isWhole) = (all[0], created.contains(id))
         case .open: canCopy = false
         case .deleted(let other) where isFenced && other.matches(row):

@@ -77,7 +77,11 @@ struct VolumeResolver {
 
     private func decide(_ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates) -> Resolution? {
         let (file, other) = (mine.file(key), theirs.file(key))
-        guard let state = mine[key], file?.content != other?.content else { return nil }
+        guard let state = mine[key] else { return nil }
+        guard file?.content != other?.content else {
+            let canRepair = other?.isDamaged == true && !state.isDamaged
+            return canRepair && options.keeps && !isFenced ? .copied : nil
+        }
         func isAfter(_ time: Duration?, _ limit: Duration?) -> Bool {
             time.flatMap { time in limit.map { time > $0 } } ?? true
         }
@@ -140,8 +144,10 @@ struct VolumeResolver {
                 let given = chosen(.copied, .deleted)
                 // The primary's least damaged replica is read. What even that one cannot give is
                 // replaced unsaved, because an intact version is better than none.
-                _ = try await save(
-                    given.filter { theirs.file($0) != nil }, from: primary, isPrimary: true)
+                let replaced = given.filter {
+                    theirs.file($0) != nil && theirs[$0]?.content != mine[$0]?.content
+                }
+                _ = try await save(replaced, from: primary, isPrimary: true)
                 outcome.add(
                     try await copier(from: own, to: primary).copy(
                         chosen(.copied), deleting: chosen(.deleted), over: theirs))

@@ -91,10 +91,23 @@ package struct SiteRoles: Sendable {
         guard let before, let state = try? await site.describe().state, state.role == .primary,
             let after = await view.readLargestKey(below: state.firstKey)
         else { return }
-        var request = SiteRequest(.promote(state.generation, isPlanned: false), expecting: state)
-        request.largestKey = max(before, after)
         // Without the key, `resolve` only saves more files instead of copying them.
-        try? await site.change(request)
+        try? await site.change(SiteRequest(largestKey: max(before, after), of: state))
+    }
+
+    /// Deletes a standby's copies of volumes that its primary has deleted.
+    package func drop(_ volumes: [VolumeID]) async throws(StepError) {
+        let view = SiteView(site, environment)
+        for id in volumes {
+            try await environment.retrying(for: Self.patience) { () throws(StepError) in
+                let state = try await view.describe().state
+                switch view.holding(of: id) {
+                case .missing, .deleted: break
+                case .open, .unavailable:
+                    try await site.change(SiteRequest(.deleteVolume(id), expecting: state))
+                }
+            }
+        }
     }
 
     /// Makes the site an independent cluster.
@@ -142,6 +155,12 @@ package struct SiteRoles: Sendable {
 }
 
 extension SiteRequest {
+    /// Creates a request that only sets the ``SiteNote/largestKey`` of a primary.
+    init(largestKey key: NeedleKey, of state: SiteState) {
+        self.init(.promote(state.generation, isPlanned: false), expecting: state)
+        largestKey = key
+    }
+
     /// Creates a request to the site of `own`, which also tells it the latest about its partner.
     init(_ change: Change, of own: SiteOverview, partner other: SiteOverview) {
         self.init(change, expecting: own.state, partnerIDs: other.ids)

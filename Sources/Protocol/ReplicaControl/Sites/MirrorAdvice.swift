@@ -56,6 +56,17 @@ package struct MirrorAdvice: Sendable {
         }
     }
 
+    /// Returns how files that this site cannot read come back, or `nil` if the mirror cannot help.
+    package func repair(_ ids: [VolumeID]) -> String? {
+        switch status.state.role {
+        case .standby: "The mirror process copies them again"
+        case .primary:
+            "To copy them from the standby, with any files that it disputes: "
+                + "`weed mirror refill \(flags()) \(Self.words(ids))`"
+        case .fenced, .none: nil
+        }
+    }
+
     /// What an operator of the site has to look at.
     package var concerns: [MirrorConcern] {
         switch status.state.role {

@@ -141,14 +141,15 @@ import Testing
         }
     }
 
-    @Test func aStandbyThatForgetsAVolumeWithoutAProcessClaimsNoLag() {
+    @Test(arguments: [false, true])
+    func aStandbyThatGivesUpAVolumeWithoutAProcessClaimsNoLag(_ isDeleted: Bool) {
         play(catching: [:]) { m, _ in
             m.killProcesses()
             // The primary cannot learn of the loss without a process.
             m.ledger.hasSplit = true
-            m.b.world.machines[m.b.world.holders(of: 1)[0]].wipe()
+            if !isDeleted { m.b.world.machines[m.b.world.holders(of: 1)[0]].wipe() }
             try m.run(for: 2 * second)
-            m.b.world.submit(.forget, 1)
+            m.b.world.submit(isDeleted ? .delete : .forget, 1)
             try m.run(for: second)
             try m.expect(m.b.status.map { $0.lag == nil } == true)
             m.b.world.elect(after: millisecond)
@@ -288,6 +289,21 @@ import Testing
             try MirrorOperator(m).followStatus(of: m.a)
             try m.awaitSync()
             try m.expect(m.hasLastVersion(of: slow))
+        }
+    }
+
+    @Test func aRepeatedWayBackRevivesNothingThatTheFirstHasCopied() {
+        play(catching: [:]) { m, _ in
+            m.a.cutUntil = .max
+            let unshipped = try m.upload(to: m.a)
+            try m.force(m.b)
+            m.a.cutUntil = 0
+            try m.run(for: 10 * second)
+            // A site stays fenced after a run for some of its volumes.
+            try m.resolve(m.a, .keepUploads, volumes: [1])
+            try m.deleteAndVacuum(unshipped, on: m.b)
+            try MirrorOperator(m).followStatus(of: m.a)
+            try m.awaitSync()
         }
     }
 
