@@ -168,6 +168,7 @@ def full() -> list[Step]:
             "chunks": "Tests/System/chunks.py --only damaged,away,flags,listing,unused",
             "trees": "TREE_FILES=300 Tests/System/trees.py",
             "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
+            "mirror-remedies": "Tests/System/mirror_remedies.py --only drop_deleted,refill,stored",
             "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
             "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
@@ -208,7 +209,7 @@ def system() -> list[Step]:
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
                "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
-               "whole_copies"]
+               "mirror_remedies", "whole_copies"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

@@ -60,7 +60,8 @@ enum MirrorPlant: CaseIterable {
                 CatalogEntry(
                     volume: $0, collection: "", ttl: .none, condition: .deleted, members: [])
             }
-        case .promotionForgetsKeys: overview.keyAtPromotion = 0
+        case .promotionForgetsKeys where overview.keyAtPromotion != .max:
+            overview.keyAtPromotion = 0
         case .refillIgnoresDeletion:
             overview.rows.entries.removeAll { $0.condition == .deleted }
         case .followsWithoutResolve: overview.status.isPlanned = true
