@@ -174,6 +174,7 @@ def changed(lab, files):
     with recorded(a, "Objects are missing or changed") as section:
         section.wait(1, "changed")
         a.run("volume decode", volume, code=1), a.run("backup -dir=backup", code=1)
+        a.run("backup forget -dir=backup")
         lab.s3(key, intact)
         section.run(), section.wait(says="is healthy")
     files.read_all()
@@ -315,8 +316,8 @@ def mirror(lab, files):
     files.delete_some(0.2), lab.synced(a, files)
     files.read_all()
     b.destroy(b.servers[0]), b.add(1)
-    b.run("status", code=1, says=f"volume forget {early} {late}")
-    b.run("volume forget", early, late), lab.mirror("resolve", a, "-keep", "-dir=resolved")
+    b.run("status", code=1, says=f"mirror refill {b.master_flag} {early} {late}")
+    b.run("mirror refill", early, late)
     files.read_all()
 
 
