@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LIBRARY = str(ROOT / "tools/lib")
 sys.dont_write_bytecode = True
 sys.path.insert(0, LIBRARY)
+import test_index
 import test_plan
 from test_command import choose, left_out
 from test_runner import Lane, Step
@@ -212,6 +213,43 @@ class Plan(unittest.TestCase):
             programs = set(re.findall(r"(\S+)/debug/\w+\.xctest", " ".join(commands.values()).replace("=", " ")))
             self.assertEqual(programs, {".build-edit" if is_incremental else ".build"}, words)
         self.assertEqual(self.built_targets("NeedlesTests"), {"NeedlesTests"})
+
+    def filtered(self, pattern, *targets, root=Path("/nonexistent")):
+        return {step.name: step.command for step in test_plan.fit_build(test_plan.FILTER, test_plan.filtered(pattern, targets), root)}
+
+    def test_the_index_has_every_swift_test(self):
+        declared = sum(len(re.findall(r"(?m)^ *@Test\b", path.read_text())) for path in (ROOT / "Tests").rglob("*.swift"))
+        self.assertEqual(len(list(test_index.all_tests(ROOT))), declared)
+        source = ('@Test func alone() {}\nextension Outer {\n    @Suite("A struct Name") struct Inner {\n        private struct Helper {\n        }\n'
+                  "        @Test(arguments: [\n            1\n        ]) func nested(_ a: Int) {}\n    }\n    @Test func last() {}\n}\n")
+        self.assertEqual([test.identifier for test in test_index.tests_in(source, "T", "f")],
+                         ["T.alone()/f", "T.Outer/Inner/nested()/f", "T.Outer/last()/f"])
+
+    def test_a_filter_builds_only_the_targets_of_its_tests(self):
+        for pattern, target in [("WorkerPoolTests", "PlatformTests"), ("yearsHold()", "YearsSimulationTests"),
+                                ("anErrorNamesTheSettingButNotItsValue(_:_:)", "WeedTests"), ("Long lists name the first ones", "ModelTests"),
+                                ("leaves N or N + 1", "LMDBTests")]:
+            commands = self.filtered(pattern)
+            self.assertEqual(list(commands), ["setup", "build-tests", "filter"])
+            self.assertRegex(commands["build-tests"], f"^WEED_TARGETS={target} ")
+        self.assertRegex(self.filtered("CrashTests")["build-tests"], "^WEED_TARGETS=LMDBTests,.*RaftLogTests")
+        self.assertRegex(self.filtered("CrashTests", "LMDBTests")["build-tests"], "^WEED_TARGETS=LMDBTests ")
+        self.assertIn("build", self.filtered("DryRunTests"))
+
+    def test_a_filter_uses_the_build_that_exists(self):
+        self.assertNotIn(".build-edit", str(self.filtered("WorkerPoolTests")))
+        with tempfile.TemporaryDirectory() as root:
+            Path(root, ".build-edit/debug/Modules").mkdir(parents=True)
+            Path(root, ".build-edit/debug/Modules/PlatformTests.swiftmodule").touch()
+            self.assertRegex(self.filtered("WorkerPoolTests", root=Path(root))["filter"], r"^\.build-edit/")
+            self.assertNotIn(".build-edit", str(self.filtered("CrashTests", root=Path(root))))
+
+    def test_a_filter_that_matches_nothing_is_an_error(self):
+        for words, text in [(["noSuchTest"], "no test in any target"), (["WorkerPoolTests", "LogTests"], "no test in LogTests"),
+                            (["no (such"], "no test in any target"), (["WorkerPoolTests", "full"], "full: not a test target")]:
+            result = subprocess.run([ROOT / "tools/test", "--list", "--filter", *words], capture_output=True, text=True, check=False)
+            self.assertEqual(result.returncode, 2)
+            self.assertIn(text, result.stderr)
 
     def test_steps_have_their_own_names_and_follow_their_needs(self):
         for steps in self.suites.values():

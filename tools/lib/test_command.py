@@ -6,6 +6,7 @@
 
 Names after the suite select steps: `tools/test NeedlesTests`, `tools/test system interop`.
 Test targets that are named alone build incrementally, in .build-edit.
+`tools/test --filter NAME` runs the Swift tests whose function, suite or file matches NAME. It builds only their targets.
 After a failure or an interruption, the same command skips the steps that have passed, unless a file has changed.
 A check that this machine cannot run is listed as skipped. With TEST_STRICT=1, as in CI, it fails and nothing is resumed.
 """
@@ -81,14 +82,19 @@ def main(root: Path, suites: Mapping[str, Sequence[Step]], fit: Callable[[str, l
     """Runs the command. `fit` adapts the build to the suite's chosen steps."""
     parser = argparse.ArgumentParser("tools/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*", metavar="[full|system] STEP")
+    parser.add_argument("--filter", metavar="NAME", help="run the Swift tests that match this name or regular expression, in the named targets or in any")
     parser.add_argument("--list", action="store_true", help="print the steps and their commands")
     parser.add_argument("--restart", action="store_true", help="also run the steps that have passed")
     options = parser.parse_intermixed_args()
     try:
-        suite, steps = choose(suites, options.words)
+        if options.filter is None:
+            suite, steps = choose(suites, options.words)
+        else:
+            suite, steps = test_plan.FILTER, test_plan.filtered(options.filter, options.words)
     except LookupError as error:
         parser.error(str(error))
-    steps, is_whole = fit(suite, steps), options.words in ([], [suite])
+    steps = fit(suite, steps)
+    is_whole = options.filter is None and options.words in ([], [suite])
     if options.list:
         print(*(f"{step.name:24} {step.command}" for step in steps), sep="\n")
         return 0

@@ -4,9 +4,11 @@ import dataclasses
 import os
 import re
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
 
 import skips
+import test_index
 from test_runner import Lane, Step
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -33,6 +35,8 @@ SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digests
 YEARS_PLANT_TESTS = "YearsSimulationTests/plantedBugsAreCaught"
 SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
+# The name of the step, and of the suite, that `--filter` makes.
+FILTER = "filter"
 
 # SwiftPM links all test targets into this program.
 TEST_PROGRAM = ".build/debug/weedPackageTests.xctest"
@@ -87,11 +91,16 @@ TOOLCHAIN = "python3 -B tools/lib/toolchain.py"
 WARNINGS = Step("warnings", f"{TOOLCHAIN} if-tested {TOOLCHAIN} warnings .build/debug", (*BUILT, *TESTS_BUILT))
 
 
-def fit_build(suite: str, steps: list[Step]) -> list[Step]:
+def fit_build(suite: str, steps: list[Step], root: Path = ROOT) -> list[Step]:
     """Builds only the test targets that the steps run; incrementally, if the steps are nothing but such targets."""
     builds_weed = any(step.name == BUILD.name for step in steps)
     names = {target for step in steps for target in step.targets}
-    if names and not builds_weed and all(step.prepares or step.targets == (step.name,) for step in steps):
+    if suite == FILTER:
+        # A single test is not worth a second cold build, so it uses .build-edit only if its targets were built there.
+        is_incremental = all((root / f".build-edit/debug/Modules/{name}.swiftmodule").exists() for name in names)
+    else:
+        is_incremental = all(step.prepares or step.targets == (step.name,) for step in steps)
+    if names and not builds_weed and is_incremental:
         program = TEST_PROGRAM.replace(".build", ".build-edit")
         command = "tools/lib/swift-build --incremental --build-tests --scratch-path .build-edit"
     else:
@@ -246,6 +255,23 @@ def system() -> list[Step]:
         # Instrumented tests need the whole machine, which the other lanes have left by now.
         Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
     ]
+
+
+def filtered(name: str, chosen_targets: Sequence[str]) -> list[Step]:
+    """The steps that build and run the matching Swift tests of the chosen targets, or of all targets if none is chosen."""
+    if unknown := sorted(set(chosen_targets) - {*targets(), PROCESS_TARGET}):
+        raise LookupError(f"{' and '.join(unknown)}: not a test target; --filter selects Swift tests, and takes no suite or script")
+    candidates = [test for test in test_index.all_tests(ROOT) if not chosen_targets or test.target in chosen_targets]
+    tests, pattern = test_index.select(candidates, name)
+    if not tests:
+        raise LookupError(f"--filter {name}: no test in {' or '.join(chosen_targets) or 'any target'} matches; "
+                          "give a part of the name of a test function, a suite or a file")
+    names = tuple(sorted({test.target for test in tests}))
+    command = swift_tests(pattern, is_serial=not SERIAL_TARGETS.isdisjoint(names))
+    if PROCESS_TARGET in names or any(re.search(SEAWEEDFS_TESTS, test.identifier) for test in tests):
+        return [Step("setup", "tools/setup --test", prepares=True), BUILD, SEAWEEDFS, BUILD_TESTS,
+                *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {FILTER: command}, targets=names)]
+    return [Step("setup", "tools/setup --quick", prepares=True), BUILD_TESTS, Step(FILTER, command, TESTS_BUILT, targets=names)]
 
 
 def suites() -> dict[str, list[Step]]:
