@@ -1,6 +1,6 @@
-internal import Glibc
+import Glibc
 public import Model
-internal import Platform
+import Platform
 
 /// An error of the storage engine.
 ///

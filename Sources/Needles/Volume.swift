@@ -1,9 +1,9 @@
-internal import Bytes
-internal import Log
-internal import Metrics
+import Bytes
+import Log
+import Metrics
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// When a write becomes durable, relative to its acknowledgement.
 public enum SyncMode: Sendable, Equatable {
@@ -204,7 +204,8 @@ public final class Volume: Sendable {
     /// A snapshot of the volume's settings and counters.
     public var info: VolumeInfo {
         state.withLock { state in
-            let (readOnly, garbage) = (refusesWrites(state), garbage(in: state))
+            let readOnly = refusesWrites(state)
+            let garbage = garbage(in: state)
             return VolumeInfo(
                 id: id, collection: collection, replication: state.replication,
                 ttl: state.generation.data.superBlock.ttl, diskType: diskType, diskID: diskID,

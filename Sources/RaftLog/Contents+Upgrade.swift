@@ -63,9 +63,8 @@ extension Contents {
             throw refuse(damage("state", "at least 12 bytes", "\(value.count)"))
         }
         let bytes = Array(value[12...])
-        let (stored, computed): (UInt32, UInt32) = (
-            value.number(at: 8), (Array(value[..<8]) + bytes).crc
-        )
+        let stored: UInt32 = value.number(at: 8)
+        let computed: UInt32 = (Array(value[..<8]) + bytes).crc
         guard stored == computed else {
             throw refuse(
                 damage(

@@ -69,7 +69,8 @@ extension Contents {
         return try refuse.passing { () throws(RaftLogError) in
             do throws(RaftCodingError) {
                 var input = RaftDecoder(bytes, of: "the record")
-                let (version, date): (UInt64, UInt64) = (try input.integer(), try input.integer())
+                let version: UInt64 = try input.integer()
+                let date: UInt64 = try input.integer()
                 let source = try input.addressSource()
                 let address = try input.text()
                 try input.end()

@@ -8,7 +8,8 @@ extension RaftLog {
     /// The call is idempotent. It throws if the node has pledged to another genesis, is joining a
     /// cluster, or is not a voter in `genesis`.
     public func pledge(_ genesis: Genesis) throws(RaftLogError) {
-        let (contents, nodeID) = (contents, nodeID)
+        let contents = contents
+        let nodeID = nodeID
         try change { (txn, refuse) throws(LMDBError) in
             try contents.pledge(genesis, of: nodeID, txn, &refuse)
         }

@@ -16,7 +16,8 @@ extension RaftLog {
     /// - Store entries or a snapshot before the node has chosen a cluster.
     public func persist(_ batches: [PersistBatch]) throws(RaftLogError) {
         for batch in batches { try checkLimits(batch) }
-        let (contents, nodeID) = (contents, nodeID)
+        let contents = contents
+        let nodeID = nodeID
         let after = try contents.transact { (txn, refuse) throws(LMDBError) in
             try contents.persist(batches, of: nodeID, txn, &refuse)
         }

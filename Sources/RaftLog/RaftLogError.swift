@@ -1,6 +1,6 @@
 public import LMDB
 public import Platform
-internal import Raft
+import Raft
 
 /// An error in opening, reading or writing the Raft log.
 public enum RaftLogError: Error, Sendable, Equatable, CustomStringConvertible {

@@ -1,5 +1,5 @@
 // The code is in a library, because tests that import an executable are compiled again whenever it
 // is linked.
-internal import Program
+import Program
 
 Weed.main()

@@ -49,7 +49,8 @@ import Testing
     }
 
     @Test func aRequiredTokenOpensFileWritesAndNothingElse() {
-        var (open, listed) = (policy(), policy("10.0.0.1"))
+        var open = policy()
+        var listed = policy("10.0.0.1")
         open.writeTokens = TokenKeys(key: "k", lifetime: 10)
         listed.writeTokens = open.writeTokens
         #expect(granted(open, unknownPeer) == [.anyone, .read, .write])
@@ -70,17 +71,20 @@ import Testing
     }
 
     @Test func enforcementIsTheDefaultOnlyInANewClusterWithSettings() {
-        var (plain, listed) = (policy(), policy("10.0.0.1"))
+        var plain = policy()
+        var listed = policy("10.0.0.1")
         #expect(!plain.isEnforced(inNewCluster: true) && !listed.isEnforced(inNewCluster: false))
         #expect(listed.isEnforced(inNewCluster: true))
         plain.readTokens = TokenKeys(key: "k", lifetime: 10)
         #expect(plain.isEnforced(inNewCluster: true))
-        (plain.enforces, listed.enforces) = (false, true)
+        plain.enforces = false
+        listed.enforces = true
         #expect(!plain.isEnforced(inNewCluster: true) && listed.isEnforced(inNewCluster: false))
     }
 
     @Test func recentCallersAreBoundedAndLoggedRarely() {
-        let (callers, start) = (RecentCallers(), ContinuousClock.now)
+        let callers = RecentCallers()
+        let start = ContinuousClock.now
         let logged = (0..<1000).count { callers.record(Caller("fd00::\($0 % 500)"), now: start) }
         #expect(logged == RecentCallers.limit && callers.all(now: start).count == logged)
         #expect(callers.record(unknownPeer, now: start + RecentCallers.logInterval))

@@ -72,7 +72,10 @@ import Testing
             (3, 8, "full"),
         ]
         for run in runs {
-            world.cluster.change(1) { ($0.epoch, $0.fileID) = (run.epoch, run.fileID) }
+            world.cluster.change(1) {
+                $0.epoch = run.epoch
+                $0.fileID = run.fileID
+            }
             let console = RecordingConsole()
             _ = try await world.backUp(BackupOptions(), console)
             #expect(console.text.contains(run.kind), "\(run)")
@@ -278,7 +281,8 @@ import Testing
             await failure { try await world.backUp() }.contains(
                 /volume 2 does not continue.*-rebind/))
         var options = BackupOptions()
-        (options.rebinds, options.isFull) = (true, true)
+        options.rebinds = true
+        options.isFull = true
         #expect(try await world.backUp(options).isComplete)
         #expect(try await world.backUp().isComplete)
     }
@@ -346,7 +350,8 @@ import Testing
         var options = RestoreOptions()
         options.addsMissing = !files.isEmpty
         for limit in 0... {
-            let (target, steps) = (try ModelCluster(id: "other"), Steps(limit: limit))
+            let target = try ModelCluster(id: "other")
+            let steps = Steps(limit: limit)
             target.catalog.withLock { $0.rows[1] = ModelCluster.Row(info: info, isDeleted: true) }
             try? await world.restore(1, files: files, into: target, options, steps: steps)
             try await world.restore(1, files: files, into: target, options)
@@ -362,7 +367,9 @@ import Testing
         _ = try await world.backUp()
         _ = try await world.cluster.volume(1).put([2], at: 2, cookie: 7)
         world.cluster.change(1) {
-            ($0.isDeleted, $0.members, $0.unlisted) = (true, [], ModelCluster.nodes[0])
+            $0.isDeleted = true
+            $0.members = []
+            $0.unlisted = ModelCluster.nodes[0]
         }
         #expect(
             await failure { try await world.restore(1, into: world.cluster) }.contains(

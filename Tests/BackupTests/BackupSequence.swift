@@ -130,7 +130,8 @@ actor BackupSequence {
         var value = random.bytes(.random(in: 1...3000, using: &random))
         if oneIn(2), let old = try await volume.entry(at: key, cookie: 7) {
             // Only the name or the pairs change, and the record keeps its size.
-            (value, metadata.lastModified) = (old.value, old.metadata.lastModified)
+            value = old.value
+            metadata.lastModified = old.metadata.lastModified
         }
         metadata.attributes = ["Owner": "\(random.next() % 2)"]
         _ = try await volume.put(value, at: key, cookie: 7, metadata: metadata)
@@ -326,7 +327,8 @@ actor BackupSequence {
             try require(
                 expected.contents.contains(try await target.content(of: id)),
                 "volume \(id) has other files")
-            let (row, wanted) = (target[id], expected.info)
+            let row = target[id]
+            let wanted = expected.info
             try require(
                 row?.info.name == wanted.name && row?.info.ttl == wanted.ttl
                     && row?.info.replication == wanted.replication
@@ -373,7 +375,8 @@ actor BackupSequence {
         else { return }
         trace.append("restore volume \(id) of \(number) in place")
         var options = RestoreOptions()
-        (options.addsMissing, options.overwrites) = (true, true)
+        options.addsMissing = true
+        options.overwrites = true
         let scope = VolumeScope(volume: id)
         if oneIn(2) {
             let steps = Steps(limit: .random(in: 0...30, using: &random))

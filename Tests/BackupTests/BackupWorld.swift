@@ -42,7 +42,8 @@ struct BackupWorld: Sendable {
         steps: Steps = Steps(), meanwhile: @escaping @Sendable () async throws -> Void = {}
     ) async throws -> Generation {
         var options = options
-        (options.retryPause, options.syncInterval) = (.zero, .zero)
+        options.retryPause = .zero
+        options.syncInterval = .zero
         let source = ModelConnection(cluster: cluster, steps: steps, bug: bug, meanwhile: meanwhile)
         return try await steps.run { [options] in
             try await BackupRun.perform(
@@ -79,7 +80,8 @@ struct BackupWorld: Sendable {
 extension BackupOptions {
     init(_ scope: VolumeScope = VolumeScope(), keeping generations: Int?) {
         self.init()
-        (self.scope, self.generations) = (scope, generations)
+        self.scope = scope
+        self.generations = generations
     }
 }
 

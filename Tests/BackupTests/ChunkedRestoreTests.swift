@@ -20,7 +20,8 @@ import Testing
         options.addsMissing = true
 
         for limit in 0... {
-            let (target, steps) = (try ModelCluster(id: "second"), Steps(limit: limit))
+            let target = try ModelCluster(id: "second")
+            let steps = Steps(limit: limit)
             func has(_ id: FileID) -> Bool {
                 (try? target.volume(id.volume).isLive(id.key)) == true
             }

@@ -46,7 +46,8 @@ struct FaultyDisk: BackupDisk {
 
     /// Bytes of all files; one with several names counts once.
     var used: UInt64 {
-        var (sizes, folders) = ([ino_t: UInt64](), [root])
+        var sizes = [ino_t: UInt64]()
+        var folders = [root]
         while let folder = folders.popLast() {
             for name in (try? base.list(folder)) ?? [] {
                 var status = stat()
@@ -118,7 +119,10 @@ private final class FaultyFile: DiskFile {
     private let base: any DiskFile
     private let disk: FaultyDisk
 
-    init(_ base: any DiskFile, on disk: FaultyDisk) { (self.base, self.disk) = (base, disk) }
+    init(_ base: any DiskFile, on disk: FaultyDisk) {
+        self.base = base
+        self.disk = disk
+    }
 
     var path: String { base.path }
     func length() throws(DiskError) -> UInt64 { try base.length() }

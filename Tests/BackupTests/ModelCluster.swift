@@ -75,7 +75,11 @@ final class ModelCluster: Sendable {
 
     func delete(_ id: VolumeID) throws {
         try store.delete(id)
-        change(id) { ($0.isDeleted, $0.isDown, $0.members) = (true, false, []) }
+        change(id) {
+            $0.isDeleted = true
+            $0.isDown = false
+            $0.members = []
+        }
     }
 
     func volume(_ id: VolumeID) throws -> Volume {

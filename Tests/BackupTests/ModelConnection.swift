@@ -84,10 +84,12 @@ extension ModelConnection: BackupSource {
             let fileID = cluster[id]?.fileID ?? 0
             return .with {
                 $0.datFileID = fileID
-                ($0.volumeID, $0.collection, $0.datFileSize) = (id, info.collection, info.size)
-                ($0.compactionRevision, $0.version, $0.gapBytes) = (
-                    UInt32(info.compactRevision), 3, 0
-                )
+                $0.volumeID = id
+                $0.collection = info.collection
+                $0.datFileSize = info.size
+                $0.compactionRevision = UInt32(info.compactRevision)
+                $0.version = 3
+                $0.gapBytes = 0
             }
         }
     }
@@ -182,7 +184,10 @@ extension ModelConnection: RestoreTarget {
                 throw ClientFailure("\(node.http): no space left on device")
             }
             var bytes = try await collect(content)
-            if bug == .restoreSendsTheBackupsTTL, info.ttl.isNone { (bytes[2], bytes[3]) = (3, 3) }
+            if bug == .restoreSendsTheBackupsTTL, info.ttl.isNone {
+                bytes[2] = 3
+                bytes[3] = 3
+            }
             let file = try cluster.store.receive(
                 ".dat", of: info.id, collection: info.collection, diskType: "", length: info.size)
             try file.append(bytes)
@@ -229,7 +234,8 @@ extension ModelConnection: RestoreTarget {
                 else { return FileStatus(.missing) }
                 var status = FileStatus(
                     .there(cookie: cookie, checksum: needle.toldChecksum, size: needle.recordSize))
-                (status.modified, status.ttl) = (needle.lastModified ?? 0, needle.ttl)
+                status.modified = needle.lastModified ?? 0
+                status.ttl = needle.ttl
                 if bug != .metadataIsNotCompared { status.metadataDigest = needle.metadataDigest }
                 return status
             }
@@ -253,7 +259,8 @@ extension ModelConnection: RestoreTarget {
         overwrites: Bool
     ) async throws -> Bool {
         try await request {
-            let (bytes, volume) = (try await collect(record), try cluster.volume(id))
+            let bytes = try await collect(record)
+            let volume = try cluster.volume(id)
             var receiver = try RecordReceiver(
                 header: Array(bytes.prefix(DataSnapshot.headerBytes)), version: UInt32(version),
                 for: volume)

@@ -9,7 +9,9 @@ import Testing
 @Suite struct BulkReadTests {
     private final class Counter: PageSource {
         let files: FilePages
-        var (rounds, pages, longestRound) = (0, 0, 0)
+        var rounds = 0
+        var pages = 0
+        var longestRound = 0
 
         init(_ sample: Sample, without lost: Int? = nil) {
             let numbers = sample.pieces.indices.filter { $0 != lost }
@@ -20,7 +22,8 @@ import Testing
         var candidates: [Int] { files.candidates }
 
         func fetch(_ requests: [PageRequest]) -> [PageRun?] {
-            (rounds, longestRound) = (rounds + 1, max(longestRound, requests.count))
+            rounds += 1
+            longestRound = max(longestRound, requests.count)
             pages += requests.reduce(0) { $0 + $1.pages.count }
             return files.fetch(requests)
         }
@@ -64,7 +67,8 @@ import Testing
         try verify(0, as: sample.pieces[0])
         for shard in 0..<6 {
             for page in 0..<sample.format.pageCount {
-                var (pieces, row) = (sample.pieces[shard], page / 4)
+                var pieces = sample.pieces[shard]
+                var row = page / 4
                 pieces[row][page % 4 * sample.format.stride + 31] ^= 1
                 #expect(throws: BaseError.self) { try verify(shard, as: pieces) }
                 sample.format.addChecksums(to: &pieces[row], as: row * 4..<row * 4 + 4, of: shard)

@@ -28,7 +28,8 @@ struct Sample {
         while try unsafe encoder.advance(reading: { _ = unsafe file.read(into: $0, at: $1) }) {
             for number in pieces.indices { pieces[number].append(encoder.pieces[number]) }
         }
-        (self.base, self.pieces) = (base, pieces)
+        self.base = base
+        self.pieces = pieces
         format = try #require(ShardFormat(encoder.encoding, of: 7))
     }
 

@@ -32,7 +32,9 @@ struct HTTPClientTests {
     @Test("Requests for clients cannot take the connections of other requests")
     func clientsHaveTheirOwnConnections() async throws {
         var limits = HTTPClient.Limits()
-        (limits.connections, limits.clientConnections, limits.clientsWaiting) = (1, 1, 0)
+        limits.connections = 1
+        limits.clientConnections = 1
+        limits.clientsWaiting = 0
         try await Self.run(limits) { request, exchange in
             guard request.path == "/slow" else { return exchange.respond(200, body: .empty) }
             exchange.readBody(limit: 1) { _ in exchange.respond(200, body: .empty) }

@@ -66,7 +66,8 @@ struct PushedBodyTests {
         var limits = HTTPClient.Limits()
         limits.connections = 2
         let client = HTTPClient(loops: .shared, limits: limits)
-        let (loop, address) = (Loops.shared.next(), "127.0.0.1:\(server.port)")
+        let loop = Loops.shared.next()
+        let address = "127.0.0.1:\(server.port)"
         for _ in 0..<20 { #expect(try await send(client, address, on: loop) == "abc") }
         async let one = send(client, address, on: loop)
         async let two = send(client, address, on: loop)

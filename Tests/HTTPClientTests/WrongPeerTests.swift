@@ -24,7 +24,8 @@ import Testing
             host: "127.0.0.1", port: 0, loops: .shared, logger: .silent,
             identity: LocalIdentity(address: { "b.test:80" }, ids: { ["disk-b"] }),
             handler: handler)
-        let (client, address) = (HTTPClient(loops: .shared), "127.0.0.1:\(server.port)")
+        let client = HTTPClient(loops: .shared)
+        let address = "127.0.0.1:\(server.port)"
         func delete(for identity: String?) async throws(ClientError) -> Int {
             try await client.send {
                 var request = ClientRequest(

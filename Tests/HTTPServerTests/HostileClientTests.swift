@@ -87,7 +87,8 @@ import Testing
         let node = inode(descriptor)
         defer { _ = close(descriptor) }
         let used = Recorder<CInt>()
-        let (finished, small) = (Recorder<Bool>(), Recorder<Bool>())
+        let finished = Recorder<Bool>()
+        let small = Recorder<Bool>()
         try await withServer(limits: hurried) { request, exchange in
             switch request.path {
             case "/file":
@@ -236,7 +237,8 @@ import Testing
             host: "127.0.0.1", port: 0, loops: .shared, limits: limits, logger: silent,
             handler: Closure { _, exchange in exchange.respond(200, body: .empty) })
         let port = server.port
-        let (fresh, used) = (try Client(port: port), try Client(port: port))
+        let fresh = try Client(port: port)
+        let used = try Client(port: port)
         #expect(try used.ask(get).status == 200)
         let stopping = Task { await server.shutdown(grace: .seconds(60)) }
         #expect(try await eventually { (try? Client(port: port)) == nil })
@@ -259,7 +261,8 @@ import Testing
     @Test func shutdownAnswersConnectionsThatNobodyHasAccepted() async throws {
         var limits = Limits()
         limits.lastRequestTime = .seconds(10)
-        let (entered, released) = (Recorder<Int>(), Recorder<Int>())
+        let entered = Recorder<Int>()
+        let released = Recorder<Int>()
         defer { released.add(1) }
         let loops = Loops(count: 1)
         let server = try await HTTPServer.start(

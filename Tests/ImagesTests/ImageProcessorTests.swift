@@ -25,7 +25,8 @@ private final class Bench: Sendable {
         _ change: (inout ImageLimits) -> Void = { _ in }
     ) {
         var limits = ImageLimits()
-        (limits.workerTimeout, limits.queueTimeout) = (.seconds(120), .seconds(120))
+        limits.workerTimeout = .seconds(120)
+        limits.queueTimeout = .seconds(120)
         change(&limits)
         let logger = Logger { [recorder] line in recorder.lines.withLock { $0.append(line) } }
         processor = ImageProcessor(workers: 1, program: program, limits: limits, logger: logger)
@@ -109,7 +110,10 @@ extension AsyncStream<ImageOutcome> {
 
     @Test("equal requests share a run, and those beyond the limits are refused")
     func queueing() async throws {
-        let bench = Bench { ($0.queuedTasks, $0.mergedRequests) = (1, 2) }
+        let bench = Bench {
+            $0.queuedTasks = 1
+            $0.mergedRequests = 2
+        }
         bench.hold()
         let streams = try [1, 1, 1, 2, 3].map { try bench.submit("same", checksum: $0) }
         bench.release()

@@ -16,7 +16,9 @@ import Testing
         let result = try await ExitTestInput(path: directory.path, seed: seed, round: round).pass {
             await #expect(processExitsWith: .signal(SIGKILL)) {
                 let input = try ExitTestInput.take()
-                let (path, seed, round) = (input.path, input.seed, input.round)
+                let path = input.path
+                let seed = input.seed
+                let round = input.round
                 var options = Environment.Options()
                 options.mapSize = 64 << 10
                 let environment = try Environment(path: path + "/data.mdb", options: options)

@@ -102,7 +102,8 @@ import Testing
             }
         }
         #expect(write(0..<1000) == nil)
-        let (addSeals, sealWrites) = (CInt(1033), CInt(8))
+        let addSeals = CInt(1033)
+        let sealWrites = CInt(8)
         #expect(fcntl(disk, addSeals, sealWrites) == 0)
         let error = write(1000..<2000)
         #expect(
@@ -120,7 +121,8 @@ import Testing
     private func memory(_ bytes: off_t) -> CInt? {
         typealias Create = @convention(c) (UnsafePointer<CChar>, CUnsignedInt) -> CInt
         guard let function = unsafe dlsym(nil, "memfd_create") else { return nil }
-        let (closeOnExec, allowSealing) = (CUnsignedInt(1), CUnsignedInt(2))
+        let closeOnExec = CUnsignedInt(1)
+        let allowSealing = CUnsignedInt(2)
         let create = unsafe unsafeBitCast(function, to: Create.self)
         let file = unsafe create("disk", closeOnExec | allowSealing)
         guard file >= 0, ftruncate(file, bytes) == 0 else { return nil }

@@ -9,7 +9,8 @@ import Testing
         let options = Environment.Options(tables: ["a", "b"])
         do {
             let environment = try Environment(path: directory.file(), options: options)
-            let (a, b) = (try environment.table("a"), try environment.table("b"))
+            let a = try environment.table("a")
+            let b = try environment.table("b")
             try environment.write { txn throws(LMDBError) in
                 try txn.put([1, 2, 3], for: 7, in: a)
                 try txn.put([4], for: 7, in: b)

@@ -8,9 +8,9 @@ import Testing
         defer { withExtendedLifetime(directory) {} }
         let path = directory.file("index.lmdb")
         var options = Environment.Options(tables: ["needles", "meta"])
-        (options.restsBetweenWrites, options.randomAccess, options.mapSize) = (
-            true, true, 256 << 10
-        )
+        options.restsBetweenWrites = true
+        options.randomAccess = true
+        options.mapSize = 256 << 10
         let writer = try Environment(path: path, options: options)
         let written = try writer.table("needles")
         try writer.write { transaction throws(LMDBError) in

@@ -9,9 +9,11 @@ import Testing
         let directory = try TemporaryDirectory()
         defer { withExtendedLifetime(directory) {} }
         var options = Environment.Options(tables: ["needles", "meta"])
-        (options.restsBetweenWrites, options.mapSize) = (true, 256 << 10)
+        options.restsBetweenWrites = true
+        options.mapSize = 256 << 10
         let environment = try Environment(path: directory.file("index.lmdb"), options: options)
-        let (table, other) = (try environment.table("needles"), try environment.table("meta"))
+        let table = try environment.table("needles")
+        let other = try environment.table("meta")
         var keys: [UInt64] = [0, .max]
         // The rounds grow the tree to three levels, and overwrite every earlier value.
         for count in [0, 50, 2000, 30_000] {

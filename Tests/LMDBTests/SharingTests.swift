@@ -75,7 +75,9 @@ import Testing
     private func beside(
         _ script: Script, in directory: TemporaryDirectory, _ body: () throws -> Void
     ) throws {
-        let (process, input, output) = (Process(), Pipe(), Pipe())
+        let process = Process()
+        let input = Pipe()
+        let output = Pipe()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         process.arguments = ["python3", "-c", Self.program, directory.file(), script.rawValue]
         process.standardInput = input
@@ -153,7 +155,8 @@ import Testing
 
     /// The lock file names the last transaction, and so the meta page to continue from.
     @Test func `a lock file that belongs to an earlier data file is not trusted`() throws {
-        let (directory, other) = (try TemporaryDirectory(), try TemporaryDirectory())
+        let directory = try TemporaryDirectory()
+        let other = try TemporaryDirectory()
         try write(1, open(directory.file(), rests: false))
         for number in UInt64(1)...2 { try write(number, open(other.file(), rests: false)) }
         try beside(.reads, in: directory) {

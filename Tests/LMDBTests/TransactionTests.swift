@@ -187,7 +187,8 @@ final class Order: Sendable {
     @Test func `write closures of two threads run one after the other`() throws {
         let inside = Atomic<Int>(0)
         let overlaps = Atomic<Int>(0)
-        let (environment, table) = (environment, table)
+        let environment = environment
+        let table = table
         let failures = Order()
         onThreads(4) { thread in
             for _ in 0..<50 {

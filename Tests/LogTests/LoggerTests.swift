@@ -34,7 +34,8 @@ struct LoggerTests {
                 "ERROR other",
             ])
 
-        let (filter, now) = (RepeatFilter(), ContinuousClock.now)
+        let filter = RepeatFilter()
+        let now = ContinuousClock.now
         let line = RepeatFilter.Line(level: .error, message: "failed", metadata: [:])
         let admitted = [0, 1, 59, 60, 61].map { filter.admit(line, now: now + .seconds($0)) }
         #expect(admitted == [0, nil, nil, 2, nil])

@@ -2,7 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
-private let (one, two, three) = ("1,01aaaaaaaa", "1,02bbbbbbbb", "1,03cccccccc")
+private let one = "1,01aaaaaaaa"
+private let two = "1,02bbbbbbbb"
+private let three = "1,03cccccccc"
 
 extension BlackBox {
     @Suite("Command line: backup") struct BackupTests {
@@ -157,7 +159,8 @@ extension BlackBox {
         @Test("a sole replica that was rolled back fails the run, also when it has grown again")
         func rollback() throws {
             let setup = try BackupSetup(servers: 0, volume: nil)
-            let (disk, image) = (setup.cluster.directory(0), setup.cluster.directory(1))
+            let disk = setup.cluster.directory(0)
+            let image = setup.cluster.directory(1)
             var server = try setup.cluster.start()
             let port = String(try setup.cluster.server(0).drop { $0 != ":" }.dropFirst())
             func whileStopped(_ body: (FileManager) throws -> Void) throws {
@@ -219,7 +222,8 @@ extension BlackBox {
         func outputPaths() throws {
             let setup = try BackupSetup()
             try setup.put(one, "first")
-            let (link, target) = (setup.directory + ".link", setup.directory + ".prom")
+            let link = setup.directory + ".link"
+            let target = setup.directory + ".prom"
             try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
             for _ in 0..<2 { try setup.run("backup -metricsFile=\(link)") }
             #expect(try FileManager.default.destinationOfSymbolicLink(atPath: link) == target)
@@ -257,7 +261,8 @@ extension BlackBox {
         )
         func export() throws {
             let setup = try BackupSetup(servers: 2, volume: "-replication=001")
-            let (folder, archive) = (setup.directory + "/", setup.directory + ".tar")
+            let folder = setup.directory + "/"
+            let archive = setup.directory + ".tar"
             try setup.put(one, "first file")
             try setup.put(two, "second file")
             try BackupSetup.damage("\(setup.cluster.directory(0))/1.dat", at: "first file")

@@ -21,7 +21,8 @@ struct CompareTests {
         let root = FileManager.default.temporaryDirectory
             .appending(path: "weed-compare-\(UInt64.random(in: 0 ... .max))")
         defer { try? FileManager.default.removeItem(at: root) }
-        let (one, other) = (root.appending(path: "one"), root.appending(path: "other"))
+        let one = root.appending(path: "one")
+        let other = root.appending(path: "other")
         try FileManager.default.createDirectory(at: one, withIntermediateDirectories: true)
         let first = try Child.server(one)
         let master = try #require(first.address("master"))
@@ -37,7 +38,8 @@ struct CompareTests {
 
         let same = try compare(one.path, other.path)
         #expect(same.code == 0 && same.output.hasPrefix("20 files of "), "\(same)")
-        let (left, right) = (try Child.server(one), try Child.server(other))
+        let left = try Child.server(one)
+        let right = try Child.server(other)
         let served = try compare(try address(left), try address(right))
         #expect(served.code == 0 && served.output.hasPrefix("20 files of "), "\(served)")
         let mixed = try compare(try address(left), other.path)

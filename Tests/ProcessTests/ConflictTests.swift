@@ -122,9 +122,8 @@ extension BlackBox {
         func secondCluster() throws {
             let root = files.temporaryDirectory.appending(path: "weed-founding-\(UUID())")
             defer { try? files.removeItem(at: root) }
-            let (state, data) = (
-                root.appending(path: "state").path, root.appending(path: "data").path
-            )
+            let state = root.appending(path: "state").path
+            let data = root.appending(path: "data").path
             func start(_ flags: String...) throws -> Child {
                 try Child(Child.serverArguments(root) + flags)
             }

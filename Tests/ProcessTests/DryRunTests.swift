@@ -75,7 +75,8 @@ import Testing
     }
 
     @Test func `no dry run changes anything`() throws {
-        let (first, second) = (try cluster.server(0), try cluster.server(1))
+        let first = try cluster.server(0)
+        let second = try cluster.server(1)
         try run("volume grow -collection=a -replication=001")
         try run("volume grow -collection=b -node=\(second)")
         try run("volume grow -collection=c")
@@ -184,7 +185,8 @@ import Testing
         try preview("drain", "\(server):/nope", says: "has no directory", code: 1)
         try preview("drain", server, says: "volume 1: no eligible server", code: 1)
         try preview("volume move", "-from=\(server) 1", says: "no eligible server", code: 1)
-        let (source, blocked) = ("-dir=\(cluster.directory(0))", "\(root)/upload.txt/a/")
+        let source = "-dir=\(cluster.directory(0))"
+        let blocked = "\(root)/upload.txt/a/"
         let outputs = [
             ("export", "\(source) -o=\(root)/none/a.tar"), ("export", "\(source) -o=\(blocked)"),
             ("index export", "\(source) -o=\(root)/none/a.idx 1"), ("backup", "-dir=\(blocked)"),
@@ -197,7 +199,8 @@ import Testing
     }
 
     private func previewOffline() throws {
-        let (data, master) = ("-dir=\(cluster.directory(1))", "-mdir=\(root)/m")
+        let data = "-dir=\(cluster.directory(1))"
+        let master = "-mdir=\(root)/m"
         try preview("compact", "\(data) 1-2", says: "volume 2: would keep 0 files")
         try preview("fix", data, says: "the index of 1 file would be rebuilt")
         try preview("index export", "\(data) -offsetBytes=4", says: "a_1.idx: would be")

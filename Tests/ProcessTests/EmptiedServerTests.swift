@@ -7,7 +7,8 @@ extension BlackBox {
         @Test("one disk is drained while the other takes volumes, and is taken away")
         func disk() throws {
             let cluster = try AdminCluster(servers: 0)
-            let (old, kept) = (cluster.directory(8), cluster.directory(9))
+            let old = cluster.directory(8)
+            let kept = cluster.directory(9)
             let server = try cluster.start(nil, "-dir=\(old),\(kept)")
             let fid = try cluster.upload("a file")
             try cluster.start()

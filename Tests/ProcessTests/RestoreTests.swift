@@ -3,7 +3,9 @@ import Platform
 import TestSupport
 import Testing
 
-private let (one, two, three) = ("1,01aaaaaaaa", "1,02bbbbbbbb", "1,03cccccccc")
+private let one = "1,01aaaaaaaa"
+private let two = "1,02bbbbbbbb"
+private let three = "1,03cccccccc"
 
 extension BlackBox {
     @Suite("Command line: restore") struct RestoreTests {
@@ -143,9 +145,8 @@ extension BlackBox {
         @Test("a directory of 0.2 restores in every generation, and the next run continues it")
         func releasedDirectory() throws {
             let setup = try BackupSetup(servers: 0, volume: nil)
-            let (archive, root) = (
-                Repository.fixtures + "/backup/release-0.2.tar.gz", setup.cluster.url.path
-            )
+            let archive = Repository.fixtures + "/backup/release-0.2.tar.gz"
+            let root = setup.cluster.url.path
             try #require(try Child(["-xzf", archive, "-C", root], program: "/bin/tar").wait() == 0)
             try setup.cluster.start(nil, "-dir=\(root)/volumes")
             try setup.cluster.waitUntil("they are listed", "volume list 1-2") {

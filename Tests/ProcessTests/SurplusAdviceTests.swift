@@ -84,7 +84,8 @@ extension BlackBox {
 
         @Test("another volume with the same id is merged only by force")
         func collision() throws {
-            let (cluster, other) = (try AdminCluster(servers: 1), try AdminCluster(servers: 1))
+            let cluster = try AdminCluster(servers: 1)
+            let other = try AdminCluster(servers: 1)
             let (fid, id) = try cluster.firstFile("000")
             let (_, otherID) = try other.firstFile("000")
             try cluster.plant("\(other.directory(0))/\(otherID).dat", as: id, on: 1)

@@ -42,9 +42,19 @@ import WireMessages
     @Test("A directive with an unknown value is refused")
     func unknownValues() {
         let changes: [(inout VolumeServerPb_Directive) -> Void] = [
-            { $0.action = 0 }, { $0.action = 200 }, { ($0.action, $0.mode) = (2, 256) },
-            { ($0.action, $0.rule) = (4, 3) }, { $0.sources = [.init()] },
-            { ($0.action, $0.base) = (10, [9]) },
+            { $0.action = 0 }, { $0.action = 200 },
+            {
+                $0.action = 2
+                $0.mode = 256
+            },
+            {
+                $0.action = 4
+                $0.rule = 3
+            }, { $0.sources = [.init()] },
+            {
+                $0.action = 10
+                $0.base = [9]
+            },
         ]
         for change in changes {
             var message = DirectiveTests.directive().message
@@ -56,13 +66,23 @@ import WireMessages
     @Test("Every result arrives as it was sent, also an empty digest and replication 000")
     func results() throws {
         var status = ReplicaStatus(openID: 1)
-        (status.epoch, status.phase, status.standby) = (2, .suspended, 3)
-        (status.isWitness, status.hasUnreplicatedChanges) = (true, true)
-        (status.hasFingerprints, status.isIncomplete) = (true, true)
-        (status.damagedFiles, status.hints, status.configured) = (4, 5, .single)
-        (status.base, status.localSize) = (ShardMessageTests.encoding, 9)
+        status.epoch = 2
+        status.phase = .suspended
+        status.standby = 3
+        status.isWitness = true
+        status.hasUnreplicatedChanges = true
+        status.hasFingerprints = true
+        status.isIncomplete = true
+        status.damagedFiles = 4
+        status.hints = 5
+        status.configured = .single
+        status.base = ShardMessageTests.encoding
+        status.localSize = 9
         var reply = DirectiveReply(status: status)
-        (reply.digest, reply.files, reply.displaced, reply.unresolved) = (ReplicaDigest(), 6, 7, 8)
+        reply.digest = ReplicaDigest()
+        reply.files = 6
+        reply.displaced = 7
+        reply.unresolved = 8
         let results: [DirectiveResult] =
             [.success(reply), .success(DirectiveReply(status: ReplicaStatus(openID: 1)))]
             + StepError.Kind.allCases.map { .failure(StepError($0, "why")) }

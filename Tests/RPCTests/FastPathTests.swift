@@ -21,7 +21,9 @@ import WireMessages
         let cancelled = Count()
 
         init(isAdmitted: Bool = true) async throws {
-            let (quick, served, cancelled) = (quick, served, cancelled)
+            let quick = quick
+            let served = served
+            let cancelled = cancelled
             let service = SmallMaster(assigned: { request in
                 served.add()
                 if request.count == 101 {
@@ -51,7 +53,8 @@ import WireMessages
                         loops: .shared,
                         maxRequestBytes: 1 << 20, fast: fast, logger: .silent))
             }
-            (plain, fast) = (servers[0], servers[1])
+            plain = servers[0]
+            fast = servers[1]
         }
 
         private static func respond(

@@ -88,7 +88,8 @@ import WireMessages
         "A call that both sides have ended is not given up beside: there may be any number of them")
     func ended() {
         let loop = Loops.manual().next()
-        let (near, far) = (ScriptedSocket(), ScriptedSocket())
+        let near = ScriptedSocket()
+        let far = ScriptedSocket()
         let rules = ServerRules(routes: RPCRoutes(), fast: FastPath(), messageBytes: 1 << 20)
         let address = PeerAddress(host: "a", port: 1, grpcPort: 1)
         let channel = ClientChannel(
@@ -112,7 +113,8 @@ import WireMessages
             if let client { call.begin(on: client) }
             while true {
                 loop.settle()
-                let (asked, responded) = (near.takeSent(), far.takeSent())
+                let asked = near.takeSent()
+                let responded = far.takeSent()
                 guard !asked.isEmpty || !responded.isEmpty else { break }
                 var rest = asked[...]
                 if rest.starts(with: Array("PRI".utf8)) { rest = rest.dropFirst(24) }
@@ -370,7 +372,8 @@ import WireMessages
         final class Place {}
         let room = RequestMemoryBudget()
         let lost = Mutex<[Int]>([])
-        let (messages, connections) = ((0..<3).map { _ in Place() }, (0..<2).map { _ in Place() })
+        let messages = (0..<3).map { _ in Place() }
+        let connections = (0..<2).map { _ in Place() }
         func hold(_ message: Int, _ connection: Int, megabytes: Int) -> Bool {
             room.hold(
                 megabytes << 20, of: ObjectIdentifier(messages[message]),

@@ -38,10 +38,15 @@ import WireMessages
                 .reply(from: peer)
         }
         var piece = PeerReadReply.Piece(key: 5, condition: .damaged)
-        (piece.version, piece.appendTime, piece.length) = (3, 6, 7)
-        (piece.bytes, piece.checksums) = ([1, 2], [0, .max])
+        piece.version = 3
+        piece.appendTime = 6
+        piece.length = 7
+        piece.bytes = [1, 2]
+        piece.checksums = [0, .max]
         var reply = PeerReadReply()
-        (reply.isIncomplete, reply.differences, reply.pieces) = (true, [0, 63], [piece])
+        reply.isIncomplete = true
+        reply.differences = [0, 63]
+        reply.pieces = [piece]
         reply.keys = [true, false].map {
             .init(key: 1, fingerprint: .max, appendTime: 2, isDeleted: $0, isDamaged: !$0)
         }

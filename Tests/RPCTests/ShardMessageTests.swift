@@ -12,14 +12,20 @@ import WireMessages
 
     private func shard(_ volume: VolumeID) -> ShardStatus {
         var shard = ShardStatus(ShardID(volume: volume, encoding: .max, number: 13))
-        (shard.collection, shard.diskID, shard.ratio) = ("cold", 2, .standard)
-        (shard.size, shard.checksum, shard.nonce, shard.isScrubOverdue) = (3, 4, 5, true)
+        shard.collection = "cold"
+        shard.diskID = 2
+        shard.ratio = .standard
+        shard.size = 3
+        shard.checksum = 4
+        shard.nonce = 5
+        shard.isScrubOverdue = true
         return shard
     }
 
     @Test("Every operation arrives as it was sent, and one with unknown values is refused")
     func operations() throws {
-        let (name, encoding) = (VolumeName(collection: "cold", id: 3), Self.encoding)
+        let name = VolumeName(collection: "cold", id: 3)
+        let encoding = Self.encoding
         let places = [ShardLocation(number: 4, server: PeerAddress(host: "::1", port: 80))]
         var operations = [ShardWrite.Source.replica(9), .shards(places)].map {
             ShardOperation.write(
@@ -52,8 +58,14 @@ import WireMessages
     @Test("Heartbeats carry only the shards that changed, and the checksum of all")
     func heartbeats() async throws {
         let pair = try await HeartbeatPair(topologyID: "cluster")
-        pair.master.react(.member(.with { ($0.topologyID, $0.acceptsDeltas) = ("cluster", true) }))
-        var (hearing, current) = (Hearing(pair.master), report([]))
+        pair.master.react(
+            .member(
+                .with {
+                    $0.topologyID = "cluster"
+                    $0.acceptsDeltas = true
+                }))
+        var hearing = Hearing(pair.master)
+        var current = report([])
         current.level = .shards
         for shard in [1, 2, 252].map(shard) { current.shards[shard.id] = shard }
         pair.client.update(current)
@@ -62,8 +74,10 @@ import WireMessages
         await until { pair.client.membership != nil }
 
         var damaged = shard(1)
-        (damaged.isDamaged, damaged.ratio) = (true, nil)
-        (current.shards[damaged.id], current.shards[shard(2).id]) = (damaged, nil)
+        damaged.isDamaged = true
+        damaged.ratio = nil
+        current.shards[damaged.id] = damaged
+        current.shards[shard(2).id] = nil
         pair.client.update(current)
         let delta = await hearing.heartbeat { !$0.shards.isEmpty }
         #expect(delta.shardStatuses == [damaged] && delta.removedShardIDs == [shard(2).id])

@@ -47,7 +47,8 @@ import Testing
     }
 
     @Test func `merged batches leave what single ones leave`() throws {
-        let (one, all) = (try MasterDirectory(), try MasterDirectory())
+        let one = try MasterDirectory()
+        let all = try MasterDirectory()
         let batches = [
             PersistBatch(
                 entries: [entry(2), entry(3), entry(4)],

@@ -18,7 +18,9 @@ import Testing
         try await ExitTestInput(path: directory.path, seed: seed, round: round).pass {
             await #expect(processExitsWith: .signal(SIGKILL)) {
                 let input = try ExitTestInput.take()
-                let (path, seed, round) = (input.path, input.seed, input.round)
+                let path = input.path
+                let seed = input.seed
+                let round = input.round
                 let log = try RaftLog(directory: path + "/raft")
                 try log.pledge(log.genesis())
                 let report = unsafe open(path + "/done", O_WRONLY | O_CREAT, 0o644)
@@ -57,7 +59,8 @@ import Testing
         try await ExitTestInput(path: directory.path, round: round).pass {
             await #expect(processExitsWith: .signal(SIGKILL)) {
                 let input = try ExitTestInput.take()
-                let (path, round) = (input.path, input.round)
+                let path = input.path
+                let round = input.round
                 Thread {
                     usleep(UInt32(round) * 400)
                     kill(getpid(), SIGKILL)

@@ -59,7 +59,9 @@ import Testing
         try log.grow(to: 9)
         let thread = RaftStorageThread(log)
         defer { thread.close() }
-        let (gate, saved, installed) = (Waiter<Void>(), Waiter<UInt64>(), Waiter<Void>())
+        let gate = Waiter<Void>()
+        let saved = Waiter<UInt64>()
+        let installed = Waiter<Void>()
         let theirs = log.paged(at: 50, [1: [7], 2: [8]])
         thread.run({ _ in _ = gate.value() }) { _ in }
         thread.saveSnapshot(log.paged(at: 5, largePages(5)), compactTo: 5) { saved.set($0) }
@@ -113,7 +115,8 @@ import Testing
         try await ExitTestInput(path: directory.path, round: round).pass {
             await #expect(processExitsWith: .signal(SIGKILL)) {
                 let input = try ExitTestInput.take()
-                let (path, round) = (input.path, input.round)
+                let path = input.path
+                let round = input.round
                 let log = try RaftLog(directory: path + "/raft")
                 try log.grow(to: 2)
                 let thread = RaftStorageThread(log)

@@ -110,7 +110,8 @@ import Testing
         // Writes its pid as an owner does, says so, and holds the lock until its input ends.
         holder.arguments = ["-c", "exec 9>owner.lock; flock 9; echo $$ >&9; echo held; read x"]
         holder.currentDirectoryURL = URL(fileURLWithPath: directory.raft)
-        let (input, output) = (Pipe(), Pipe())
+        let input = Pipe()
+        let output = Pipe()
         holder.standardInput = input
         holder.standardOutput = output
         try holder.run()

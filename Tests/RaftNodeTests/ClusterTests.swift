@@ -211,7 +211,8 @@ import Testing
             for _ in 0..<5 {
                 try? await cluster.settled().node.transfer(to: nil)
                 let leader = try await cluster.settled()
-                let (term, sum) = (leader.node.leadership.term, leader.node.state.sum)
+                let term = leader.node.leadership.term
+                let sum = leader.node.state.sum
                 try await within(.seconds(30), "a command") { opened.withLock { $0[term] != nil } }
                 let opening = try #require(opened.withLock { $0[term] })
                 #expect(opening.by == leader.id && opening.sum == sum)

@@ -9,7 +9,8 @@ import Testing
             let master = try await TestMaster.start(
                 cluster.directory(0), port: cluster.ports[0], peers: cluster.peers(2))
             cluster.masters = [master]
-            let (driver, peer) = (master.node.driver, "127.0.0.1:\(cluster.ports[1])")
+            let driver = master.node.driver
+            let peer = "127.0.0.1:\(cluster.ports[1])"
             for recoveryNumber: UInt64 in [1, 2] {
                 let identity = ClusterIdentity(
                     cluster: ClusterID(high: 1, low: 2), recoveryNumber: recoveryNumber)

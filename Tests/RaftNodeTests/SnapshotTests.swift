@@ -9,7 +9,8 @@ import Testing
         _ index: Int, of cluster: TestCluster, holdsUpgrade: Bool = false
     ) async throws -> TestMaster {
         var settings = RaftSettings()
-        (settings.keptEntries, settings.compactionInterval) = (2, 8)
+        settings.keptEntries = 2
+        settings.compactionInterval = 8
         settings.holdsUpgrade = holdsUpgrade
         return try await TestMaster.start(
             cluster.directory(index), port: cluster.ports[index], peers: cluster.peers(3),

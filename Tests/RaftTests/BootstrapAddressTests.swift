@@ -273,7 +273,8 @@ struct BootstrapAddressTests {
     @Test func aNodeWithDataJoinsOnlyTheClusterOfThatData() {
         for (cluster, joins) in [(Sample.identity.cluster.description, true), ("another", false)] {
             var subject = Subject(.list(["a:1", "b:2"])) {
-                ($0.foundingRefusal, $0.onlyCluster) = ("it has data", cluster)
+                $0.foundingRefusal = "it has data"
+                $0.onlyCluster = cluster
             }
             subject.hear(Sample.member(2, of: [2], leader: 2), at: "b:2")
             subject.run(10_000)

@@ -39,7 +39,8 @@ struct BootstrapForeignTests {
 
     @Test func ofTwoLoneMastersOneGoesFirst() {
         let peers = ["a:1", "b:2"]
-        var (one, two) = (member(1, of: [1], .list(peers)), member(2, of: [2], .list(peers)))
+        var one = member(1, of: [1], .list(peers))
+        var two = member(2, of: [2], .list(peers))
         one.hear(foreign(2, of: [2], peers: peers), at: "b:2")
         two.hear(foreign(1, of: [1], peers: peers), at: "a:1")
         one.run(1000)
@@ -55,7 +56,8 @@ struct BootstrapForeignTests {
         var subject = Subject(.list(peers))
         subject.hear(foreign(2, of: [2], peers: peers), at: "b:2")
         #expect(subject.bootstrap.phase == .blank)
-        var (refused, silent) = (subject, subject)
+        var refused = subject
+        var silent = subject
         refused.fail("c:3")
         silent.run(3000)
         #expect(refused.bootstrap.phase == .joining && silent.bootstrap.phase == .joining)
@@ -76,7 +78,8 @@ struct BootstrapForeignTests {
     func aMasterInThePlaceOfAMemberJoinsUnlessItIsToBeAlone(peers: PeerList) {
         var subject = member(of: [1], peers)
         var hello = foreign(5, of: [5, 6])
-        (hello.members[1].address, hello.dialedAs) = ("a:1", "a:1")
+        hello.members[1].address = "a:1"
+        hello.dialedAs = "a:1"
         subject.hear(hello, at: nil)
         #expect(departure(subject)?.address == (peers == .none ? nil : "e:5"))
         #expect(subject.quiets.isEmpty == (peers != .none))

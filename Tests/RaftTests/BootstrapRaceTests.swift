@@ -140,7 +140,8 @@ struct BootstrapRaceTests {
             for node in world.nodes {
                 let other = moved.add(port: node.port + 10, peers: peers)
                 other.disk = node.disk
-                (other.index, other.commit) = (node.index, node.commit)
+                other.index = node.index
+                other.commit = node.commit
                 moved.start(other)
             }
             let isDone = moved.run(15_000) {

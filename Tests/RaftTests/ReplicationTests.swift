@@ -98,7 +98,8 @@ import Testing
 
     @Test func largeEntriesAreCompactedByTheirBytes() throws {
         var net = Net()
-        (net.settings.keptBytes, net.settings.applyBytes) = (5000, 2000)
+        net.settings.keptBytes = 5000
+        net.settings.applyBytes = 2000
         for id in [1, 2, 3] as [NodeID] { net.add(id, disk: Net.disk([1, 2, 3])) }
         try net.start(1)
         try net.start(2)

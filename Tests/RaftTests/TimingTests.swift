@@ -110,7 +110,8 @@ import Testing
         var cluster = try Cluster()
         let leader = try cluster.elect(within: 2000)
         let term = try #require(cluster.net.status(leader)).term
-        let (fast, slow) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+        let fast = leader % 3 + 1
+        let slow = (leader + 1) % 3 + 1
         cluster.run(100)
         cluster.sync[slow] = 2000
         cluster.net.crash(leader)
@@ -134,7 +135,8 @@ import Testing
 
     @Test func aLongTimeoutDelaysNeitherTheStartNorFailoverAfterAClosedSocket() throws {
         var settings = RaftSettings()
-        (settings.electionTimeout, settings.heartbeat) = (10_000, 300)
+        settings.electionTimeout = 10_000
+        settings.heartbeat = 300
         var cluster = try Cluster(settings)
         let leader = try cluster.elect(within: 2000)
         cluster.run(500)

@@ -89,7 +89,8 @@ final class HostNetwork: Sendable {
         _ text: String, key: NeedleKey = 1, through number: Int, ifAbsent: Bool = false,
         givingUpAfter timeout: Duration? = nil
     ) -> HostResult {
-        let (node, result) = (self[number], HostResult())
+        let node = self[number]
+        let result = HostResult()
         let change = HostChange(
             network: self, node: node, key: key, text: text, isConditional: ifAbsent,
             end: timeout.map { now + $0 })

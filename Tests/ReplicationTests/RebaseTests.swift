@@ -22,7 +22,10 @@ final class RebaseTests {
         try group[0].rebase(to: encoding)
         replica = Replica(group[1], openID: 1, masters: .catalog(authority: 7), now: .zero)
         for phase in [ReplicaPhase.fenced, .active] {
-            replica.change { ($0.status.phase, $0.status.epoch) = (phase, 5) }
+            replica.change {
+                $0.status.phase = phase
+                $0.status.epoch = 5
+            }
         }
     }
 
@@ -88,7 +91,8 @@ final class RebaseTests {
 
     @Test("an unreachable base fails a reconciliation, and no file is recorded as lost")
     func unreachable() async throws {
-        let (group, mirror) = (group, Reconciliation(.mirror, sources: group.peers(0)))
+        let group = group
+        let mirror = Reconciliation(.mirror, sources: group.peers(0))
         group.bases.isUnreachable = true
         await #expect(throws: StepError.self) { _ = try await group.reconciler(2).run(mirror) }
         #expect(group[0].damagedKeys == [] && group[2].info.fileCount == 0)

@@ -189,7 +189,8 @@ final class PeerGroup: ReplicaEnvironment {
         try await run(for: read.volume, isLong: false) { [self] in
             var reply = try ReplicaSource(volume: self[address.port - 1]).respond(read.query)
             try interference.withLock { $0 }?(address.port - 1, read.query, &reply)
-            let (keys, bytes) = (reply.keys.count, reply.pieces.reduce(0) { $0 + $1.bytes.count })
+            let keys = reply.keys.count
+            let bytes = reply.pieces.reduce(0) { $0 + $1.bytes.count }
             traffic.withLock { $0 = ($0.keys + keys, $0.bytes + bytes, max($0.largest, bytes)) }
             return reply
         }

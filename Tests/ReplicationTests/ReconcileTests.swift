@@ -14,7 +14,11 @@ import Testing
         let group = try PeerGroup(2)
         defer { group.close() }
         for key in 1...4 as ClosedRange<NeedleKey> { try group.put(key, "old", in: 0, 1) }
-        try group.put(2, "new", in: 1) { ($0.name, $0.mime, $0.pairs) = ("a", "b/c", "{}") }
+        try group.put(2, "new", in: 1) {
+            $0.name = "a"
+            $0.mime = "b/c"
+            $0.pairs = "{}"
+        }
         try group.drop(3, in: 1)
         try group.drop(4, in: 0)
         try group.put(5, "", in: 1)
@@ -357,7 +361,10 @@ import Testing
         for key in 1...4 as ClosedRange<NeedleKey> { try group.put(key, "text", in: 0) }
         try group.put(1, "TEXT", in: 1) { $0.isCompressed = true }
         try group.put(2, "OTHER", in: 1) { $0.isCompressed = true }
-        try group.put(3, "TEXT", in: 1) { ($0.isCompressed, $0.name) = (true, "name") }
+        try group.put(3, "TEXT", in: 1) {
+            $0.isCompressed = true
+            $0.name = "name"
+        }
         try group.put(4, "TEXT", in: 1)
         #expect(try await group.reconciler(0).compare(with: group.peers(1)) == 3)
         #expect(try await group.reconciler(1).compare(with: group.peers(0)) == 3)

@@ -36,7 +36,8 @@ struct VersionTableTests {
         let refusal = table.accept(.max, of: KeyRef(volume: 1, key: 1))
         let second = table.next(wallClock: 5)
         table.learn(7000)
-        let (third, fourth) = (table.next(wallClock: 5), table.next(wallClock: .max))
+        let third = table.next(wallClock: 5)
+        let fourth = table.next(wallClock: .max)
         #expect([first, refusal, second, third] == [1000, 1000, 1001, 7001])
         #expect(fourth < VersionTable.versionLimit)
     }

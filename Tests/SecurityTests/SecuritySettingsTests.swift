@@ -69,7 +69,8 @@ func sources(_ directories: String..., config: String? = nil) -> SecuritySources
     }
 
     @Test func theFirstFileCounts() throws {
-        let (first, second) = (try TemporaryDirectory(), try TemporaryDirectory())
+        let first = try TemporaryDirectory()
+        let second = try TemporaryDirectory()
         let both = sources(first.file("absent"), first.path, second.path)
         #expect(try both.load().path == nil)
         try second.write("grpc.ca = 'second'")
@@ -87,7 +88,8 @@ func sources(_ directories: String..., config: String? = nil) -> SecuritySources
 
     @Test func whatCannotBeReadIsNotTakenForAbsent() throws {
         let directory = try TemporaryDirectory()
-        let (file, loop) = (directory.file("security.toml"), directory.file("loop"))
+        let file = directory.file("security.toml")
+        let loop = directory.file("loop")
         try FileManager.default.createSymbolicLink(atPath: file, withDestinationPath: "unmounted")
         try FileManager.default.createSymbolicLink(atPath: loop, withDestinationPath: "loop")
         for broken in [sources(directory.path), sources(loop), sources(config: file + ".d")] {

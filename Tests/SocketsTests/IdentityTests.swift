@@ -18,7 +18,8 @@ import Testing
         let wrongPeers = WrongPeers()
         var peer: DialedPeer?
         var isWaiting = false
-        var (moves, doubts) = (0, 0)
+        var moves = 0
+        var doubts = 0
 
         init() async {
             resolver = Resolver(reuse: .zero) { [names] _ in

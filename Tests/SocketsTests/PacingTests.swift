@@ -27,7 +27,8 @@ import Testing
 
     @Test(.enabled(if: hasBBR, "it needs a kernel with BBR congestion control"))
     func aListenerThatPacesStopsAndOthersGoOn() throws {
-        let (listener, remote) = (makeSocket(), makeSocket())
+        let listener = makeSocket()
+        let remote = makeSocket()
         defer {
             close(listener)
             close(remote)

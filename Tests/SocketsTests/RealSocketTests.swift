@@ -139,7 +139,8 @@ import Testing
             _ = Echo($0)
         }
         // the accepting loop is held up until all clients are connected
-        let (held, goOn) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+        let held = DispatchSemaphore(value: 0)
+        let goOn = DispatchSemaphore(value: 0)
         loops.all[0].execute {
             held.signal()
             goOn.wait()

@@ -87,7 +87,8 @@ import Testing
     }
 
     @Test func aHangingLookupLeavesTheLastAddressInUseUntilItAnswers() async throws {
-        let (old, new) = (try await listen("127.0.0.1"), try await listen("127.0.0.2"))
+        let old = try await listen("127.0.0.1")
+        let new = try await listen("127.0.0.2")
         let gate = DispatchSemaphore(value: 0)
         let count = Atomic(0)
         let resolver = Resolver(reuse: .zero) { _ in

@@ -58,7 +58,8 @@ import Testing
     @Test func buffersAndSharedSlicesKeepTheirOrderThroughShortWrites() {
         let seed = Seed("shared slices").value
         var random = SeededGenerator(seed: seed)
-        let (loop, socket) = (Loops.manual().next(), ScriptedSocket())
+        let loop = Loops.manual().next()
+        let socket = ScriptedSocket()
         var echo: Echo?
         loop.open(socket) { echo = Echo($0) }
         let content = (0..<20_000).map { _ in UInt8.random(in: 0...255, using: &random) }
@@ -191,7 +192,8 @@ import Testing
     }
 
     @Test func aLargeBodyGetsFourMebibytesATurn() {
-        let (loop, socket) = (Loops.manual().next(), ScriptedSocket())
+        let loop = Loops.manual().next()
+        let socket = ScriptedSocket()
         var echo: Echo?
         loop.open(socket) {
             echo = Echo($0)
@@ -210,7 +212,8 @@ import Testing
         let seed = Seed("timers").value
         var random = SeededGenerator(seed: seed)
         let loop = Loops.manual().next()
-        var (expected, calls): ([(Int, Int)], [Int]) = ([], [])
+        var expected: [(Int, Int)] = []
+        var calls: [Int] = []
         loop.perform {
             for index in 0..<2000 {
                 let delay = Int.random(in: 1...500, using: &random)

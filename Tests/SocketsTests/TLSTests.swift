@@ -11,7 +11,10 @@ import Testing
     let ours: TestAuthority
     let theirs: TestAuthority
 
-    init() throws { (ours, theirs) = (try TestAuthority("ours"), try TestAuthority("theirs")) }
+    init() throws {
+        ours = try TestAuthority("ours")
+        theirs = try TestAuthority("theirs")
+    }
 
     @Test(arguments: [TLSOptions.Version.tls12, .tls13])
     func bytesAndFilesSurviveTornReadsAndShortWrites(version: TLSOptions.Version) throws {
@@ -35,7 +38,8 @@ import Testing
                 [0, 1, 500, 40_000].randomElement(using: &random) ?? 0
             }
             link.settle()
-            let (client, server) = (try #require(link.client), try #require(link.server))
+            let client = try #require(link.client)
+            let server = try #require(link.server)
             let cut = Int.random(in: 1..<content.count, using: &random)
             var unsentWhenWritten: Int?
             link.loop.perform {
@@ -97,7 +101,8 @@ import Testing
 
     @Test func aServerRefusesClientsThatItDoesNotTrust() throws {
         let server = try ours.context(.server) {
-            ($0.allowedNames, $0.allowedSuffix) = (["volume"], ".ours.test")
+            $0.allowedNames = ["volume"]
+            $0.allowedSuffix = ".ours.test"
         }
         for name in ["volume", "a.ours.test"] {
             let client = try ours.context(.client) { $0.identity = try ours.identity(name) }
@@ -152,7 +157,11 @@ import Testing
         }
         let member = try link { $0.applicationProtocol = "raft" }
         #expect(member.delivers() && member.server?.connection.transfer(to: raft) == true)
-        #expect(try !link { ($0.applicationProtocol, $0.identity) = ("raft", nil) }.delivers())
+        #expect(
+            try !link {
+                $0.applicationProtocol = "raft"
+                $0.identity = nil
+            }.delivers())
         let browser = try link { $0.trust = .unverified }
         #expect(browser.delivers() && browser.server?.connection.transfer(to: raft) == false)
 
@@ -164,7 +173,8 @@ import Testing
     }
 
     @Test func aNewPolicyAppliesToOpenConnections() throws {
-        let (dialer, listener) = (TLSEndpoint("client", .client), TLSEndpoint("server", .server))
+        let dialer = TLSEndpoint("client", .client)
+        let listener = TLSEndpoint("server", .server)
         let server = try ours.context(.server)
         let plain = TLSLink(from: dialer, to: TLSAcceptor(listener))
         #expect(plain.delivers())
@@ -194,7 +204,8 @@ import Testing
         let listener = TLSEndpoint("server", .server)
         func trust(_ authority: TestAuthority) throws {
             let context = try ours.context(.server) {
-                ($0.trust, $0.allowedNames) = (.optional(authority.file), ["node"])
+                $0.trust = .optional(authority.file)
+                $0.allowedNames = ["node"]
             }
             listener.apply(.required(context))
         }
@@ -253,7 +264,8 @@ import Testing
     }
 
     @Test func unusableFilesAreNamed() throws {
-        let (one, other) = (try ours.identity("one"), try ours.identity("other"))
+        let one = try ours.identity("one")
+        let other = try ours.identity("other")
         let cut = PEMFile(name: "cut.crt", bytes: ours.file.bytes + theirs.file.bytes.prefix(200))
         let cases: [(TLSIdentity, PEMFile, String)] = [
             (

@@ -99,7 +99,8 @@ struct CommandLineBenchmarkTests {
             let bits = UInt64.random(in: 8..<63, using: &generator)
             return UInt64.random(in: 1...(.max >> bits), using: &generator)
         }
-        var (one, other) = (Histogram(), Histogram())
+        var one = Histogram()
+        var other = Histogram()
         for (place, value) in values.enumerated() {
             if place % 3 == 0 { one.record(value) } else { other.record(value) }
         }

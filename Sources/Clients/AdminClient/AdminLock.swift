@@ -1,8 +1,8 @@
 package import ClusterClient
-internal import Glibc
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import Glibc
+import Model
+import ReplicaControl
+import WireMessages
 
 extension AdminSession {
     /// The name of the cluster-wide lock that admin commands share with SeaweedFS's shell.

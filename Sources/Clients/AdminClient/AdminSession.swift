@@ -1,10 +1,10 @@
 package import ClusterClient
-internal import HTTPClient
+import HTTPClient
 package import Model
 package import PeerCalls
-internal import RPC
-internal import Sockets
-internal import ReplicaControl
+import RPC
+import Sockets
+import ReplicaControl
 package import WireMessages
 
 /// An admin command's connection to the leader and the volume servers, of weed or of SeaweedFS.

@@ -140,13 +140,15 @@ extension ClusterClient {
     package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
         -> [CatalogVolume]
     {
-        var (volumes, next) = ([CatalogVolume](), VolumeID?(0))
+        var volumes = [CatalogVolume]()
+        var next = VolumeID?(0)
         while let first = next {
             let page = try await ask(
                 CatalogVolume.Page.self, "GET", "/vol/replicas",
                 parameters + [("from", "\(first)")],
                 retriesUnreachable: true)
-            (volumes, next) = (volumes + page.volumes, page.next)
+            volumes += page.volumes
+            next = page.next
         }
         return volumes
     }

@@ -1,5 +1,5 @@
 package import ClusterClient
-internal import Model
+import Model
 
 /// The requests of a long or unattended command, which must outlast an election.
 extension AdminSession {

@@ -180,7 +180,8 @@ extension AdminSession {
     private func follow(_ submitted: ListedJob)
         async throws(ClientFailure) -> ListedJob?
     {
-        var (pause, movedAt) = (Duration.milliseconds(20), ContinuousClock.now)
+        var pause = Duration.milliseconds(20)
+        var movedAt = ContinuousClock.now
         while true {
             try? await Task.sleep(for: pause)
             pause = min(pause * 2, MoveReports.pause)

@@ -24,5 +24,8 @@ package struct PlacedShard: Sendable, Decodable, Hashable {
     package var number: Int
     package var node: String
 
-    package init(number: Int, node: String) { (self.number, self.node) = (number, node) }
+    package init(number: Int, node: String) {
+        self.number = number
+        self.node = node
+    }
 }

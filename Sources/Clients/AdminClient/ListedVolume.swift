@@ -1,7 +1,7 @@
 package import ClusterClient
 package import Model
-internal import PeerCalls
-internal import ReplicaControl
+import PeerCalls
+import ReplicaControl
 package import WireMessages
 
 /// A volume and its connected replicas, as listed by the leader.
@@ -135,7 +135,8 @@ extension AdminSession {
             .with {
                 $0.collection = collection ?? ""
                 $0.defaultCollectionOnly = collection == ""
-                ($0.volumeIds, $0.marksUnlisted) = (ids, true)
+                $0.volumeIds = ids
+                $0.marksUnlisted = true
             })
         let limit = response.volumeSizeLimitMb << 20
         var found: [VolumeID: ListedVolume] = [:]

@@ -1,5 +1,5 @@
-internal import ClusterClient
-internal import Synchronization
+import ClusterClient
+import Synchronization
 
 /// Keeps the lease of the admin lock alive during some work, and cancels the work if it is lost.
 final class LockLease<Token: Sendable>: Sendable {
@@ -18,7 +18,8 @@ final class LockLease<Token: Sendable>: Sendable {
 
     /// Takes over a lease that has just been granted for `lifetime`.
     init(_ token: Token, lifetime: Duration, renew: @escaping @Sendable (Token) async -> Renewal) {
-        (self.lifetime, self.renew) = (lifetime, renew)
+        self.lifetime = lifetime
+        self.renew = renew
         state = Mutex((token, .now + lifetime))
     }
 

@@ -1,6 +1,6 @@
 package import ClusterClient
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 extension AdminSession {
     /// How long `awaitPlacement` waits without progress while the replicas cannot be placed.
@@ -33,7 +33,8 @@ extension AdminSession {
     package func awaitPlacement(
         of id: VolumeID
     ) async throws(ClientFailure) -> CatalogVolume {
-        var (last, since) = ("", ContinuousClock.now)
+        var last = ""
+        var since = ContinuousClock.now
         var pause = Duration.milliseconds(20)
         while true {
             let volume = try await client.requireVolume(id)
@@ -47,7 +48,10 @@ extension AdminSession {
             }
             let state =
                 "\(volume.members.count) \(job?.id ?? 0) \(job?.step ?? "") \(job?.copied ?? 0)"
-            if state != last { (last, since) = (state, .now) }
+            if state != last {
+                last = state
+                since = .now
+            }
             let waited = ContinuousClock.now - since
             if let obstacle = volume.obstacle, waited > Self.blockedTimeout {
                 throw ClientFailure(

@@ -1,8 +1,8 @@
 package import ClusterClient
 package import Model
-internal import PeerCalls
-internal import RPC
-internal import ReplicaControl
+import PeerCalls
+import RPC
+import ReplicaControl
 package import WireMessages
 
 /// The state of a volume's replicas, fetched from their servers before a command deletes a replica.

@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import ClusterClient
-internal import FoundationEssentials
+import FoundationEssentials
 package import Model
 package import Platform
 package import ReplicaControl
@@ -104,7 +104,9 @@ package enum RuleFile {
         guard let tokens = try? Regex(pattern).matchingSemantics(.unicodeScalar) else { return nil }
         let text = String(decoding: bytes.filter { $0 != 0x0d }, as: UTF8.self)
         // `allowed` has `s` for a string, `k` for a string that is a key, and `v` for other values.
-        var (line, closers, allowed) = (1, [Character](), "[{sv")
+        var line = 1
+        var closers = [Character]()
+        var allowed = "[{sv"
         for token in text.ranges(of: tokens).map({ text[$0] }) {
             guard token != "\n", let first = token.first else {
                 line += 1

@@ -1,6 +1,6 @@
 package import ClusterClient
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// The volumes of a cluster, connected or not, as far as its leader knows them.
 package struct VolumeInventory: Sendable {
@@ -99,7 +99,8 @@ extension AdminSession {
             guard isUnlisted || absences.contains(where: entry.has) else { continue }
             var volume =
                 found[entry.volume] ?? ListedVolume(id: entry.volume, replicas: [], limit: .max)
-            (volume.entry, volume.absence) = (entry, entry.absence)
+            volume.entry = entry
+            volume.absence = entry.absence
             if volume.replicas.isEmpty {
                 volume.reason =
                     "unavailable: its replicas were on " + entry.missing.map(\.node).listed(8)

@@ -18,7 +18,8 @@ package struct ClientFailure: Error, CustomStringConvertible {
     }
 
     package init(_ error: some ClassifiedError) {
-        (description, isPermanent) = ("\(error)", error.isPermanent)
+        description = "\(error)"
+        isPermanent = error.isPermanent
     }
 
     package init(thrown error: any Error) {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 extension [VolumeID] {
     /// The ids with consecutive ones joined: `1-5, 7`.

@@ -1,10 +1,10 @@
-internal import PeerCalls
-internal import RPC
-internal import Log
+import PeerCalls
+import RPC
+import Log
 public import Model
-internal import Synchronization
-internal import ReplicaControl
-internal import WireMessages
+import Synchronization
+import ReplicaControl
+import WireMessages
 
 /// A configured master that belongs to a different cluster than this volume server.
 public struct ForeignMaster: Sendable, Equatable {
@@ -164,8 +164,11 @@ extension HeartbeatClient {
         }
         let master = look.leader ?? found.master
         // Do not disclose volumes or disks to a foreign cluster.
-        (report.volumes, report.diskSpace, report.problems) = ([], [:], [])
-        (report.shards, report.unconvertedShards) = (ShardTable(), [])
+        report.volumes = []
+        report.diskSpace = [:]
+        report.problems = []
+        report.shards = ShardTable()
+        report.unconvertedShards = []
         let id = memory.topologyID
         var composer = HeartbeatComposer(
             id: configuration.id, leader: FoundLeader(address: master, topologyID: id))

@@ -1,10 +1,10 @@
-internal import PeerCalls
-internal import RPC
-internal import Log
-internal import Model
-internal import Synchronization
-internal import ReplicaControl
-internal import WireMessages
+import PeerCalls
+import RPC
+import Log
+import Model
+import Synchronization
+import ReplicaControl
+import WireMessages
 
 /// A leader, as reported by a master.
 struct FoundLeader: Sendable {
@@ -31,7 +31,8 @@ extension HeartbeatClient {
         let watch = Task { await watchMasters() }
         defer { watch.cancel() }
         var pauses = SearchBackoff()
-        var (redirections, shortStreams) = (0, 0)
+        var redirections = 0
+        var shortStreams = 0
         var next: FoundLeader?
         var last: PeerAddress?
         var lastJoined: PeerAddress?
@@ -211,7 +212,8 @@ extension HeartbeatClient {
                     named.address, within: HeartbeatClient.leaderProbeTimeout)
                 async let old = try? askForLeader(
                     leader, within: HeartbeatClient.leaderProbeTimeout)
-                let (found, denied) = await (new, old)
+                let found = await new
+                let denied = await old
                 guard let found, found.address == named.address else { continue }
                 // After a cluster recovery, ignore the old leader's claim: that master does not
                 // know that it was replaced.
@@ -230,7 +232,10 @@ extension HeartbeatClient {
     ) async throws(PeerError) -> FoundLeader {
         let response = try await channels.call(
             master, timeout: limit, MasterPb_Seaweed.getMasterConfiguration,
-            .with { ($0.isVolumeServer, $0.topologyID) = (true, memory.topologyID) })
+            .with {
+                $0.isVolumeServer = true
+                $0.topologyID = memory.topologyID
+            })
         let topologyID = response.topologyID
         if let foreign = foreign(topologyID, response.topologyEpoch, master) { throw foreign }
         // Trust the list of masters only if the cluster id matches or is absent. A server that has

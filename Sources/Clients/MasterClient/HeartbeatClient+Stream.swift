@@ -1,9 +1,9 @@
-internal import PeerCalls
-internal import RPC
-internal import Model
-internal import Synchronization
-internal import ReplicaControl
-internal import WireMessages
+import PeerCalls
+import RPC
+import Model
+import Synchronization
+import ReplicaControl
+import WireMessages
 
 /// The reason why a heartbeat stream ended.
 struct HeartbeatEnd: Sendable {

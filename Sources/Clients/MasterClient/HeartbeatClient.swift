@@ -1,8 +1,8 @@
 public import PeerCalls
-internal import RPC
+import RPC
 public import Log
 public import Model
-internal import Synchronization
+import Synchronization
 public import ReplicaControl
 
 /// The settings of a ``HeartbeatClient``.
@@ -257,7 +257,8 @@ public final class HeartbeatClient: Sendable {
                 memory.epoch = max(memory.epoch, recoveryNumber)
             }
             guard memory != state.memory || isLeading && !state.isMemorySaved else { return nil }
-            (state.memory, state.isMemorySaved) = (memory, true)
+            state.memory = memory
+            state.isMemorySaved = true
             guard !state.isRemembering else { return nil }
             state.isRemembering = true
             return memory

@@ -1,7 +1,7 @@
-internal import PeerCalls
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import PeerCalls
+import Model
+import ReplicaControl
+import WireMessages
 
 /// Builds the messages of one heartbeat stream, and tracks the state already sent on it.
 ///
@@ -67,7 +67,8 @@ struct HeartbeatComposer {
     }
 
     private mutating func noteReplicas(_ report: ServerReport) {
-        (sentVolumes, sentStatuses) = (report.replicas, report.replicas)
+        sentVolumes = report.replicas
+        sentStatuses = report.replicas
         sentAbsences = report.absences
     }
 
@@ -95,11 +96,15 @@ struct HeartbeatComposer {
                 $0.type = slots.diskType
                 $0.maxVolumeCount = Int64(slots.maxVolumes)
                 guard let room = report.rooms.dropFirst(number).first else { return }
-                ($0.fileSystem, $0.isOpen) = (room.fileSystem, room.isOpen)
-                ($0.freeBytes, $0.usableBytes) = (room.freeBytes, room.usableBytes)
-                ($0.isNearlyFull, $0.lendsReserve) = (room.isNearlyFull, room.lendsReserve)
+                $0.fileSystem = room.fileSystem
+                $0.isOpen = room.isOpen
+                $0.freeBytes = room.freeBytes
+                $0.usableBytes = room.usableBytes
+                $0.isNearlyFull = room.isNearlyFull
+                $0.lendsReserve = room.lendsReserve
                 guard let reserve = room.reserve else { return }
-                ($0.replicaReserve, $0.shardReserve) = (reserve.replica, reserve.shards)
+                $0.replicaReserve = reserve.replica
+                $0.shardReserve = reserve.shards
             }
         }
         // Leave out keys at or above `masterKeyLimit`, which only clients choose. The master
@@ -124,19 +129,23 @@ struct HeartbeatComposer {
             $0.maintenance = report.isInMaintenance
             $0.version = report.stateVersion
         }
-        (message.topologyID, message.site) = (topologyID, report.site.words)
+        message.topologyID = topologyID
+        message.site = report.site.words
         message.reportedProblems = report.problems
         message.peerFailures = report.peerFailures
-        (message.keyMarks, message.readKeyMarks) = (report.keyHashes.write, report.keyHashes.read)
+        message.keyMarks = report.keyHashes.write
+        message.readKeyMarks = report.keyHashes.read
         message.savedRecords = report.savedRecords
         if let counts = report.requests {
-            (message.requestCount, message.errorCount) = (counts.requests, counts.errors)
+            message.requestCount = counts.requests
+            message.errorCount = counts.errors
             message.latencyCounts = counts.latencies
         }
         message.isReloadFailing = sentSecurity.hasFailedReload
         message.isCertificateExpiring = sentSecurity.hasExpiringCertificate
         message.takesPublicUploads = sentSecurity.takesPublicUploads
-        (message.clockLeadSeconds, message.clockJumpSeconds) = (sentClock.lead, sentClock.jump)
+        message.clockLeadSeconds = sentClock.lead
+        message.clockJumpSeconds = sentClock.jump
         message.isClockIndependent = sentClock.isIndependent
         return message
     }
@@ -243,7 +252,8 @@ struct HeartbeatComposer {
         }
         let absences = hasStatuses ? report.absences.filter { sentAbsences[$0] != $1 } : [:]
         guard !changed.isEmpty || !gone.isEmpty || !absences.isEmpty else { return nil }
-        (sentVolumes, list) = (report.replicas, nil)
+        sentVolumes = report.replicas
+        list = nil
         var message = head(report)
         if hasStatuses {
             noteReplicas(report)

@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// Decides when ``ReplicaPrefetch`` looks up each replicated volume.
 ///

@@ -1,8 +1,8 @@
-internal import PeerCalls
-internal import RPC
-internal import Model
+import PeerCalls
+import RPC
+import Model
 package import ReplicaControl
-internal import WireMessages
+import WireMessages
 
 extension RemoteMaster: TimeSource {
     /// The timeout of a question about the time, which limits the error of the answer.

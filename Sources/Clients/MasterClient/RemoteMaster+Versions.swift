@@ -1,7 +1,7 @@
-internal import PeerCalls
-internal import RPC
-internal import Model
-internal import WireMessages
+import PeerCalls
+import RPC
+import Model
+import WireMessages
 
 extension RemoteMaster {
     /// The timeout of each version query.
@@ -16,7 +16,10 @@ extension RemoteMaster {
         guard let master = heartbeat.mastersToAsk.first else { return nil }
         return try? await channels.call(
             master, timeout: RemoteMaster.versionTime, MasterPb_Seaweed.listClusterNodes,
-            .with { ($0.clientType, $0.allGroups) = (type, true) }
+            .with {
+                $0.clientType = type
+                $0.allGroups = true
+            }
         ).clusterNodes.map(\.version)
     }
 

@@ -1,9 +1,9 @@
 public import PeerCalls
-internal import RPC
+import RPC
 public import Log
 public import Model
 public import ReplicaControl
-internal import WireMessages
+import WireMessages
 
 /// The gRPC client through which a volume server calls the masters.
 public struct RemoteMaster: MasterPeer {
@@ -71,7 +71,9 @@ public struct RemoteMaster: MasterPeer {
             throw PeerError(.unreachable, heartbeat.problem)
         }
         let request = MasterPb_ReplicationRequest.with {
-            ($0.volumeID, $0.url, $0.replication) = (volume, url, replication.description)
+            $0.volumeID = volume
+            $0.url = url
+            $0.replication = replication.description
         }
         return try await channels.call(master, timeout: RemoteMaster.replicaChangeTimeout) {
             client -> ReplicaPlacement? in
@@ -173,7 +175,10 @@ extension RemoteMaster: ShardLocator {
             do throws(PeerError) {
                 return try await channels.call(
                     master, timeout: RemoteMaster.lookupTime, MasterPb_Seaweed.lookupShards,
-                    .with { ($0.volumeID, $0.encodingID) = (volume, encoding) }
+                    .with {
+                        $0.volumeID = volume
+                        $0.encodingID = encoding
+                    }
                 ).shardLocations
             } catch {
                 problem = error

@@ -1,7 +1,7 @@
-internal import RPC
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import RPC
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Caches the IP addresses of the servers that have the other replicas of this server's volumes.
 ///

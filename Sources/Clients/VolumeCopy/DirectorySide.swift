@@ -1,6 +1,6 @@
 package import ClusterClient
 package import Model
-internal import Needles
+import Needles
 
 /// A side that reads a volume server's directories directly, even while the server is running.
 package struct DirectorySide: ComparedSide {
@@ -9,7 +9,8 @@ package struct DirectorySide: ComparedSide {
     package let indexDirectory: String?
 
     package init(directories: [String], indexDirectory: String?) {
-        (self.directories, self.indexDirectory) = (directories, indexDirectory)
+        self.directories = directories
+        self.indexDirectory = indexDirectory
     }
 
     package var name: String { directories.joined(separator: ",") }

@@ -1,13 +1,14 @@
 package import ClusterClient
-internal import Erasure
-internal import Model
-internal import Needles
-internal import Platform
+import Erasure
+import Model
+import Needles
+import Platform
 
 extension OmittedVolume {
     /// Finds the volumes whose data is in none of the directories' data files.
     package static func all(in directories: [String]) throws(ClientFailure) -> [OmittedVolume] {
-        var (found, dataFiles) = ([OmittedVolume](), [VolumeName: String]())
+        var found = [OmittedVolume]()
+        var dataFiles = [VolumeName: String]()
         do {
             for directory in directories {
                 for name in try VolumeContents.volumes(in: directory) {

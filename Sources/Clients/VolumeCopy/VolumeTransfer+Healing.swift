@@ -1,12 +1,12 @@
-internal import ClusterClient
+import ClusterClient
 package import Log
 package import Model
-internal import Needles
-internal import PeerCalls
-internal import RPC
-internal import Synchronization
-internal import ReplicaControl
-internal import WireMessages
+import Needles
+import PeerCalls
+import RPC
+import Synchronization
+import ReplicaControl
+import WireMessages
 
 extension VolumeTransfer {
     /// How long another replica may take to send its index, or one record.

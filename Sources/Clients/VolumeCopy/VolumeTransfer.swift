@@ -1,9 +1,9 @@
-internal import ClusterClient
+import ClusterClient
 package import Model
 package import Needles
 package import PeerCalls
-internal import RPC
-internal import ReplicaControl
+import RPC
+import ReplicaControl
 package import WireMessages
 
 /// The destination of a ``VolumeTransfer``; every call blocks.
@@ -37,7 +37,8 @@ package struct VolumeTransfer: Sendable {
         package let status: FileStatus
 
         package init(length: UInt64, status: FileStatus) {
-            (self.length, self.status) = (length, status)
+            self.length = length
+            self.status = status
         }
     }
 
@@ -93,19 +94,25 @@ package struct VolumeTransfer: Sendable {
     ) async throws -> FileStatus {
         try await channels.call(
             server, timeout: statusTimeout, Pb.readVolumeFileStatus,
-            .with { ($0.volumeID, $0.acceptsThin) = (id, acceptsThin) })
+            .with {
+                $0.volumeID = id
+                $0.acceptsThin = acceptsThin
+            })
     }
 
     /// Copies the data file from `start`, in rounds, until the lag is within ``allowedLag``.
     ///
     /// `first` is the source's status before the first round.
     package func fetchData(_ first: FileStatus, from start: UInt64) async throws -> Progress {
-        var (copied, status) = (start, first)
+        var copied = start
+        var status = first
         for round in 1...VolumeTransfer.rounds {
             let end = status.datFileSize
             try await blocking { [target] in try target.grow(to: end) }
             var request = VolumeServerPb_CopyFileRequest(".dat", of: first)
-            (request.startOffset, request.stopOffset, request.holder) = (copied, end, receiver)
+            request.startOffset = copied
+            request.stopOffset = end
+            request.holder = receiver
             request.acceptsLoss = acceptsLoss
             try await fetch(request) { [target] in try target.write($0, at: $1) }
             copied = end
@@ -128,7 +135,8 @@ package struct VolumeTransfer: Sendable {
     package func fetchIndex(
         after data: Progress
     ) async throws -> (length: UInt64, origin: CopyOrigin) {
-        var (length, status) = (data.length, data.status)
+        var length = data.length
+        var status = data.status
         var origin = CopyOrigin()
         origin.version = status.version
         let write: @Sendable ([UInt8], UInt64) throws -> Void = { [target] in
@@ -146,7 +154,8 @@ package struct VolumeTransfer: Sendable {
             status = try await self.status(after: status, copied: length)
             if status.datFileSize > length {
                 let more = try await fetchData(status, from: length)
-                (length, status) = (more.length, more.status)
+                length = more.length
+                status = more.status
             }
         }
         origin.lastWrite = status.datFileTimestampSeconds

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Writes the commands that a backup or a restore suggests, so that they can be pasted as they are.
 struct SuggestedCommands: Sendable {

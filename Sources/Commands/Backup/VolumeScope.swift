@@ -18,7 +18,8 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
 
     /// Creates a selection; an empty `ids` selects any id.
     package init(ids: [VolumeID], collection: String?) {
-        (volume, self.collection) = (ids.min(), collection)
+        volume = ids.min()
+        self.collection = collection
         others = ids.count > 1 ? Set(ids.sorted().dropFirst()) : nil
     }
 

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Model
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import Model
 
 /// `weed cluster`: reports the health of the cluster.
 enum ClusterCommand {

@@ -1,7 +1,7 @@
-internal import CommandSupport
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import CommandSupport
+import Model
+import Platform
+import ReplicaControl
 
 /// A master's health report, from `/cluster/report`.
 ///

@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
+import WireMessages
 
 /// `weed collection`: manages collections, which are named groups of volumes.
 enum CollectionCommand {
@@ -116,11 +116,11 @@ enum CollectionCommand {
         }
 
         func run() throws {
-            let (name, found) = (name, try volumes())
+            let name = name
+            let found = try volumes()
             let counted = found.filter { !$0.replicas.isEmpty }
-            let (files, bytes) = (
-                counted.reduce(0) { $0 + $1.files }, counted.reduce(0) { $0 + $1.info.size }
-            )
+            let files = counted.reduce(0) { $0 + $1.files }
+            let bytes = counted.reduce(0) { $0 + $1.info.size }
             let summary =
                 "collection \(name): \(Quantity.count(found.count, "volume")), "
                 + "\(Quantity.count(files, "file")), \(Quantity.size(bytes))" + found.uncounted

@@ -1,8 +1,8 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
 
 /// A deleted file that can be restored, as a volume server lists it at `/deleted`.
 struct ListedDeletedFile: Decodable {

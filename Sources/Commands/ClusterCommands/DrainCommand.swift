@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
+import WireMessages
 
 /// A volume server, or one of its directories: `host:port` or `host:port:/directory`.
 struct DrainPlace: Sendable, Equatable {
@@ -14,7 +14,8 @@ struct DrainPlace: Sendable, Equatable {
     /// Parses an argument, or returns `nil` if it has no valid server address.
     init?(_ text: String) {
         if let address = PeerAddress(argument: text[...]) {
-            (node, directory) = (address.http, "")
+            node = address.http
+            directory = ""
             return
         }
         for colon in text.indices where text[colon] == ":" {
@@ -22,7 +23,8 @@ struct DrainPlace: Sendable, Equatable {
             guard let address = PeerAddress(argument: text[..<colon]), !rest.isEmpty else {
                 continue
             }
-            (node, directory) = (address.http, String(rest))
+            node = address.http
+            directory = String(rest)
             return
         }
         return nil
@@ -169,7 +171,9 @@ struct DrainCommand: Previewable {
     }
 
     func run() throws {
-        let (admin, isStop, timeout) = (admin, isStop, Duration.seconds(timeout))
+        let admin = admin
+        let isStop = isStop
+        let timeout = Duration.seconds(timeout)
         guard let place = text.flatMap({ DrainPlace($0) }) else {
             let found = try ClusterClient.with(masters: admin.masters) {
                 client async throws(CommandFailure) in
@@ -207,7 +211,8 @@ struct DrainCommand: Previewable {
             MoveReports.OneDrain.self, "POST", "/vol/drain", place.parameters
         ).drain
         // Only a completed move resets the blocked time. Retries of a failing move do not.
-        var (blocked, remarks) = (Duration.zero, Set<String>())
+        var blocked = Duration.zero
+        var remarks = Set<String>()
         func printRemarks() {
             for remark in drain.remarks ?? [] where remarks.insert(remark).inserted {
                 Terminal.error("weed: \(Terminal.line(remark))")

@@ -1,8 +1,8 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
 
 /// Shows how far the leader's jobs for some volumes are, while a command waits for them.
 struct JobProgress: Sendable {

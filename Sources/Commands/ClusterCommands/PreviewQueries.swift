@@ -1,9 +1,9 @@
 package import AdminClient
 package import ClusterClient
 package import CommandSupport
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import Model
+import ReplicaControl
+import WireMessages
 
 /// The read-only requests that the dry runs of several commands share.
 extension AdminSession {

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
+import WireMessages
 
 /// Has servers verify their replicas, and follows those that move meanwhile.
 ///
@@ -32,7 +32,8 @@ struct ReplicaVerifier {
     }
 
     func verify(_ replicas: [Replica]) async -> [Finding] {
-        var (work, findings) = (replicas, [Finding]())
+        var work = replicas
+        var findings = [Finding]()
         for round in 1...Self.roundLimit where !work.isEmpty {
             let servers = Dictionary(grouping: work, by: \.node.http).sorted { $0.key < $1.key }
             var moved: [Replica] = []
@@ -54,12 +55,13 @@ struct ReplicaVerifier {
     private func verifyInTurn(_ replicas: [Replica], round: Int) async -> (
         findings: [Finding], moved: [Replica]
     ) {
-        var (findings, moved) = ([Finding](), [Replica]())
+        var findings = [Finding]()
+        var moved = [Replica]()
         for replica in replicas {
             // The progress has counted the replica at its first place.
-            let (id, node, bytes) = (
-                replica.info.id, replica.node, round == 1 ? replica.info.size : 0
-            )
+            let id = replica.info.id
+            let node = replica.node
+            let bytes = round == 1 ? replica.info.size : 0
             let watcher = Task { await watch(id, on: node, of: bytes) }
             var finding = Finding(volume: id, node: node.http)
             var others: [Replica]?
@@ -106,7 +108,10 @@ struct ReplicaVerifier {
     ) {
         let response = try await cluster.ask(
             node, VolumeServerPb_VolumeServer.scrubVolume,
-            .with { ($0.mode, $0.volumeIds) = (Self.fullScrub, [id]) }, within: nil)
+            .with {
+                $0.mode = Self.fullScrub
+                $0.volumeIds = [id]
+            }, within: nil)
         let lacksDetails = response.details.isEmpty && !response.brokenVolumeIds.isEmpty
         return (response.totalFiles, lacksDetails ? ["volume \(id) is damaged"] : response.details)
     }

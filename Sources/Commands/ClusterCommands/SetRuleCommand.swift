@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Platform
+import ReplicaControl
 
 /// `weed collection set`: changes the rule of a collection, or restores rules from a file.
 struct SetRuleCommand: Previewable {

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
+import Sockets
 
 /// A server's response to `/stats/tls`.
 struct TLSReport: Decodable, Sendable {

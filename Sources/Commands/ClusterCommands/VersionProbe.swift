@@ -1,5 +1,5 @@
-internal import ClusterClient
-internal import Model
+import ClusterClient
+import Model
 
 /// Asks servers for their versions when the leader runs release 0.2, whose report has none.
 ///

@@ -1,8 +1,8 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
 
 /// Implements `weed volume delete` by submitting jobs to the leader, for masters that support jobs.
 extension VolumeAdmin.Delete {

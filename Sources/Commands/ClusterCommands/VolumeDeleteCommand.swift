@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume delete`.
@@ -90,7 +90,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, isConfirmed) = (try selection.ids(admin.masters), node, isConfirmed)
+            let ids = try selection.ids(admin.masters)
+            let node = node
+            let isConfirmed = isConfirmed
             if isUnlistedShards {
                 return try UnlistedShards(admin: admin, ids: ids).delete(isConfirmed: isConfirmed)
             }

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import CommandSupport
-internal import ReplicaControl
-internal import ClusterClient
-internal import Flags
-internal import Model
+import AdminClient
+import CommandSupport
+import ReplicaControl
+import ClusterClient
+import Flags
+import Model
 
 extension VolumeAdmin {
     /// `weed volume encode`, `tier` and `decode`.
@@ -231,7 +231,8 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, outcomes) = (try ids(), Outcomes(admin.format))
+            let ids = try ids()
+            let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 if kind == .encode { await warn(about: ids, cluster) }
                 await outcomes.record(jobs: kind.rawValue, of: ids, cluster) {

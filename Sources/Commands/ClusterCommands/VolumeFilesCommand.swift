@@ -1,12 +1,12 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import PeerCalls
-internal import RPC
-internal import ReplicaControl
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import PeerCalls
+import RPC
+import ReplicaControl
+import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume files`.
@@ -64,10 +64,14 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, format) = (try selection.ids(admin.masters), node, admin.format)
-            let (isDeleted, seconds) = (isDeleted, try withinSeconds())
+            let ids = try selection.ids(admin.masters)
+            let node = node
+            let format = admin.format
+            let isDeleted = isDeleted
+            let seconds = try withinSeconds()
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
-                var (count, misdated) = (0, [VolumeID: Int]())
+                var count = 0
+                var misdated = [VolumeID: Int]()
                 var output = LineBuffer()
                 // The JSON is complete even if the listing ends with an error.
                 defer {

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume forget` and `weed cluster forget`.
@@ -39,7 +39,8 @@ extension VolumeAdmin {
         }
 
         private init(server flags: FlagReader) {
-            (admin, selection) = (AdminFlags(flags, isDestructive: true), nil)
+            admin = AdminFlags(flags, isDestructive: true)
+            selection = nil
             node = PeerAddress(
                 argument: flags.argument("server", "host:port of the volume server.")[...])
         }
@@ -80,9 +81,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, outcomes) = (
-                try selection?.ids(admin.masters) ?? [], node, Outcomes(admin.format)
-            )
+            let ids = try selection?.ids(admin.masters) ?? []
+            let node = node
+            let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 if let node {

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume grow`.
@@ -70,7 +70,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (command, format, collection) = (self, admin.format, collection)
+            let command = self
+            let format = admin.format
+            let collection = collection
             let outcomes = Outcomes(format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume grow") {

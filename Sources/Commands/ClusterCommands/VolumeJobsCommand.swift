@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed jobs`.
@@ -53,9 +53,8 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, stop) = (
-                Set(try selection.ids(admin.masters, includingUnconverted: true)), stop
-            )
+            let ids = Set(try selection.ids(admin.masters, includingUnconverted: true))
+            let stop = stop
             let jobs = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()

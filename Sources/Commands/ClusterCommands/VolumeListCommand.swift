@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 /// The admin subcommands of `weed volume`.
 enum VolumeAdmin {
@@ -67,7 +67,10 @@ enum VolumeAdmin {
         func check() throws { _ = try numbers.ids() }
 
         func run() throws {
-            let (collection, node, state, ids) = (collection, node, state, try numbers.ids())
+            let collection = collection
+            let node = node
+            let state = state
+            let ids = try numbers.ids()
             let inventory = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
                 try await cluster.inventory(collection: collection, ids)
@@ -94,7 +97,8 @@ enum VolumeAdmin {
                 "REPLICAS", "SHARDS", "SURVIVES", "STATE")
             let hasDiskTypes = volumes.contains { $0.diskTypes != "hdd" }
             for volume in volumes {
-                let (info, disk) = (volume.info, hasDiskTypes ? volume.diskTypes : "")
+                let info = volume.info
+                let disk = hasDiskTypes ? volume.diskTypes : ""
                 let holders = "on \(Quantity.count(volume.shardHolders.count, "server"))"
                 let state =
                     ([volume.reason ?? "writable", volume.encoded?.shardProblem].compactMap(\.self)

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import WireMessages
 
 extension VolumeAdmin {
     private typealias Server = VolumeServerPb_VolumeServer
@@ -60,7 +60,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, isReadOnly, node) = (try selection.ids(admin.masters), isReadOnly, node)
+            let ids = try selection.ids(admin.masters)
+            let isReadOnly = isReadOnly
+            let node = node
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.exclusively("weed volume mark") {

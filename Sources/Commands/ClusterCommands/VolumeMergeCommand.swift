@@ -1,12 +1,12 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import PeerCalls
-internal import RPC
-internal import ReplicaControl
-internal import Sockets
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import PeerCalls
+import RPC
+import ReplicaControl
+import Sockets
 
 extension VolumeAdmin {
     /// `weed volume merge`.
@@ -65,9 +65,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, outcomes) = (
-                try selection.ids(admin.masters), node, Outcomes(admin.format)
-            )
+            let ids = try selection.ids(admin.masters)
+            let node = node
+            let outcomes = Outcomes(admin.format)
             let volumes = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
                 try await Merge.find(ids, node, cluster) { outcomes.failed($0, $1) }

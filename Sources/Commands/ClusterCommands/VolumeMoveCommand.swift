@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume move`.
@@ -78,7 +78,8 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
+            let ids = try selection.ids(admin.masters)
+            let outcomes = Outcomes(admin.format)
             if let diskType { return try move(ids, to: diskType, outcomes) }
             let timeout = Duration.seconds(timeout)
             let endpoints =
@@ -185,7 +186,8 @@ extension VolumeAdmin {
                     [("volumeId", "\(move.volume)")] + endpoints, retriesUnreachable: true
                 ).move
             } catch {
-                (move.state, move.error) = (.failed, error.description)
+                move.state = .failed
+                move.error = error.description
                 return move
             }
         }

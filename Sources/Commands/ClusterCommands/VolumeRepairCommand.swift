@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 extension VolumeAdmin {
     /// `weed volume repair`.
@@ -70,7 +70,8 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (named, outcomes) = (try selection.ids(admin.masters), Outcomes(admin.format))
+            let named = try selection.ids(admin.masters)
+            let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 let ids = named.isEmpty ? try await Repair.incomplete(cluster) : named
@@ -164,9 +165,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, outcomes) = (
-                try selection.ids(admin.masters), node, Outcomes(admin.format)
-            )
+            let ids = try selection.ids(admin.masters)
+            let node = node
+            let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()
                 await outcomes.record(each: ids) { id async throws(CommandFailure) in

@@ -1,8 +1,8 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import ReplicaControl
 
 /// Implements `weed volume replication` by submitting a job, for leaders that support jobs.
 extension VolumeAdmin.Replication {
@@ -83,7 +83,8 @@ extension VolumeAdmin.Replication {
     }
 
     private static func text(_ before: CatalogVolume, _ after: CatalogVolume) -> String {
-        let (old, new) = (before.members.map(\.node), after.members.map(\.node))
+        let old = before.members.map(\.node)
+        let new = after.members.map(\.node)
         let changes = [
             ("deleted on", old.filter { !new.contains($0) }),
             ("added on", new.filter { !old.contains($0) }),

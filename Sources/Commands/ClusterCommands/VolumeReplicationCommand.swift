@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import WireMessages
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import WireMessages
 
 extension VolumeAdmin {
     /// `weed volume replication`.
@@ -69,14 +69,13 @@ extension VolumeAdmin {
         }
 
         func preview(_ preview: Preview) throws {
-            let (wanted, ids) = (try ReplicaPlacement(parsing: replication), try namedIDs())
+            let wanted = try ReplicaPlacement(parsing: replication)
+            let ids = try namedIDs()
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
                 for volume in try await volumes(ids, cluster) {
-                    let (old, added) = (
-                        (volume.entry?.info ?? volume.info).replication,
-                        wanted.copies - volume.replicas.count
-                    )
+                    let old = (volume.entry?.info ?? volume.info).replication
+                    let added = wanted.copies - volume.replicas.count
                     guard old != wanted || added != 0 else { continue }
                     await preview.ask(volume: volume.id) {
                         let count = Quantity.count(abs(added), "replica")
@@ -134,7 +133,8 @@ extension VolumeAdmin {
 
         func run() throws {
             let wanted = try ReplicaPlacement(parsing: replication)
-            let (ids, isConfirmed) = (try namedIDs(), isConfirmed)
+            let ids = try namedIDs()
+            let isConfirmed = isConfirmed
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 let volumes = try await self.volumes(ids, cluster)

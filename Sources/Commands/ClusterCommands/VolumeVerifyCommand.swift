@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
+import Synchronization
 
 extension VolumeAdmin {
     /// `weed volume verify`.
@@ -66,9 +66,9 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let (ids, node, format) = (
-                try selection.ids(admin.masters, includingUnconverted: true), node, admin.format
-            )
+            let ids = try selection.ids(admin.masters, includingUnconverted: true)
+            let node = node
+            let format = admin.format
             let (findings, unchecked) = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) -> ([Finding], String?) in
                 let access = try await cluster.catalogAccess()
@@ -188,7 +188,9 @@ extension VolumeAdmin {
                     volume: id, node: node, shard: number,
                     problems: problem.map { ["shard \(number) of volume \(id) \($0)"] } ?? [])
             }
-            var (row, damaged, failure) = (listed, [PlacedShard](), String?.none)
+            var row = listed
+            var damaged = [PlacedShard]()
+            var failure = String?.none
             do {
                 damaged = try await cluster.perform("verifyShards", id)?.damagedShards ?? []
                 // A server may have left while the job was waiting for its turn.

@@ -1,7 +1,7 @@
-internal import AdminClient
+import AdminClient
 package import ClusterClient
 package import Flags
-internal import Glibc
+import Glibc
 package import Model
 
 /// The flags that all admin commands share.

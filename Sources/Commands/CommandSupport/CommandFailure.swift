@@ -1,5 +1,5 @@
 package import ClusterClient
-internal import Glibc
+import Glibc
 
 /// A runtime failure of a command, as opposed to a usage error.
 package typealias CommandFailure = ClientFailure

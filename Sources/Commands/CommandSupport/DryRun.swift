@@ -1,10 +1,10 @@
-internal import ClusterClient
+import ClusterClient
 package import Flags
-internal import Log
+import Log
 package import Model
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// A command that changes data, and can report the changes without making them.
 package protocol Previewable: Runnable {
@@ -41,7 +41,8 @@ package struct DryRun: Runnable {
         _ make: @escaping @Sendable (FlagReader) -> any Previewable
     ) -> @Sendable (FlagReader) -> any Runnable {
         { flags in
-            let (isDryRun, task) = (isRequested(flags), make(flags))
+            let isDryRun = isRequested(flags)
+            let task = make(flags)
             guard isDryRun, task.changesData else { return task }
             let settings = flags.settings()
             let source = settings.first { $0.name == "dryRun" }?.source ?? .commandLine
@@ -87,10 +88,15 @@ package final class Preview: Sendable {
 
     /// Adds the action that `body` describes; an error is the reason why the action would fail.
     package func add(_ subject: String, volume: VolumeID? = nil, _ body: () throws -> String) {
-        let (text, isFailure): (String, Bool)
+        let text: String
+        let isFailure: Bool
         switch Result(catching: body) {
-        case .success(let action): (text, isFailure) = (action, false)
-        case .failure(let error): (text, isFailure) = ("\(error)", true)
+        case .success(let action):
+            text = action
+            isFailure = false
+        case .failure(let error):
+            text = "\(error)"
+            isFailure = true
         }
         let isFirst = counts.withLock { counts in
             counts.all += 1

@@ -1,7 +1,7 @@
-internal import Dispatch
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Dispatch
+import Glibc
+import Platform
+import Synchronization
 
 /// Removes a command's temporary files when SIGINT, SIGTERM or SIGHUP ends it.
 package enum InterruptCleanup {
@@ -12,7 +12,8 @@ package enum InterruptCleanup {
     package static func install(beforeExit: @escaping @Sendable () -> Void = {}) {
         let signals = blockSignals()
         DispatchQueue(label: "weed.interrupt").async { [signals] in
-            var (signals, received) = (signals, CInt(0))
+            var signals = signals
+            var received = CInt(0)
             while unsafe sigwait(&signals, &received) != 0 {}
             beforeExit()
             TemporaryFiles.removeAll {
@@ -37,7 +38,8 @@ package enum InterruptCleanup {
             raise(number)
         }
         DispatchQueue(label: "weed.interrupt").async {
-            var (signals, received) = (signals, CInt(0))
+            var signals = signals
+            var received = CInt(0)
             while unsafe sigwait(&signals, &received) != 0 {}
             first.store(received, ordering: .sequentiallyConsistent)
             stop()

@@ -1,6 +1,6 @@
 package import AdminClient
-internal import ClusterClient
-internal import Synchronization
+import ClusterClient
+import Synchronization
 
 /// The volumes that the running command was asked to cover, and had to leave out.
 ///

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// The process's limit on open file descriptors.
 package enum OpenFiles {

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import Log
+import AdminClient
+import ClusterClient
+import Log
 package import Model
-internal import ReplicaControl
-internal import Synchronization
+import ReplicaControl
+import Synchronization
 
 /// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 package final class Outcomes: Sendable {

@@ -1,8 +1,8 @@
-internal import ClusterClient
+import ClusterClient
 package import Flags
-internal import Glibc
+import Glibc
 package import Model
-internal import Platform
+import Platform
 
 /// Checks an output path that the user names, without writing to it.
 package enum OutputPath {

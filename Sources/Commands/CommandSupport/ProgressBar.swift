@@ -1,7 +1,7 @@
 package import ClusterClient
-internal import Dispatch
-internal import Model
-internal import Synchronization
+import Dispatch
+import Model
+import Synchronization
 
 /// A progress line on standard error: amount done, rate and time left.
 ///
@@ -48,7 +48,10 @@ package final class ProgressBar: ProgressMeter {
     }
 
     package func update(done: UInt64, total: UInt64?) {
-        state.withLock { ($0.shown.done, $0.shown.total) = (done, total) }
+        state.withLock {
+            $0.shown.done = done
+            $0.shown.total = total
+        }
     }
 
     /// Sets the text at the end of the line.
@@ -73,7 +76,8 @@ package final class ProgressBar: ProgressMeter {
     private func draw() -> Bool {
         state.withLock { state in
             guard !state.isFinished else { return false }
-            let (now, done) = (ContinuousClock.now, state.shown.done)
+            let now = ContinuousClock.now
+            let done = state.shown.done
             state.samples.removeAll { $0.done > done }
             state.shown.rate = state.samples.first.map {
                 Double(done - $0.done) / max((now - $0.at) / .seconds(1), 0.001)

@@ -1,5 +1,5 @@
 package import Model
-internal import Platform
+import Platform
 
 extension Quantity {
     /// Describes an expiry time, as in `expires in 3 days` or `expired 2 hours ago`.

@@ -1,5 +1,5 @@
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// Reads settings files, which may be pipes or other files that report no length.
 package enum SettingsText {

@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Glibc
-internal import Platform
+import ClusterClient
+import Glibc
+import Platform
 
 /// Buffered standard output, for long listings.
 package struct StandardOutput {

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import Glibc
+import ClusterClient
+import Glibc
 package import Log
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Unbuffered output to standard output and standard error.
 package enum Terminal {

@@ -1,4 +1,4 @@
-internal import Log
+import Log
 
 /// The version and platform of this build.
 package enum Version {

@@ -1,4 +1,4 @@
-internal import AdminClient
+import AdminClient
 package import ClusterClient
 package import Flags
 package import Model
@@ -87,7 +87,8 @@ package struct ClusterVolumes: Sendable {
     }
 
     package init(collection: String?, numbers: VolumeArguments) {
-        (self.collection, self.numbers) = (collection, numbers)
+        self.collection = collection
+        self.numbers = numbers
     }
 
     package func check() throws { _ = try numbers.ids() }

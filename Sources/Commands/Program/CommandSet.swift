@@ -1,6 +1,6 @@
-internal import ClusterCommands
-internal import Flags
-internal import StorageCommands
+import ClusterCommands
+import Flags
+import StorageCommands
 
 /// The arrangement of the commands, with their aliases.
 enum CommandSet {

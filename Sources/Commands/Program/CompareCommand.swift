@@ -1,13 +1,13 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import PeerCalls
-internal import Platform
-internal import RPC
-internal import Sockets
-internal import ReplicaControl
-internal import VolumeCopy
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import PeerCalls
+import Platform
+import RPC
+import Sockets
+import ReplicaControl
+import VolumeCopy
 
 /// `weed compare`: checks whether two servers or directories have the same files.
 struct CompareCommand: Runnable {
@@ -69,8 +69,10 @@ struct CompareCommand: Runnable {
             return DirectorySide(
                 directories: CommaList.items(text), indexDirectory: indexDirectory)
         }
-        let (left, right) = (side(left), side(right))
-        let (one, other) = (try wanted(left.volumes()), try wanted(right.volumes()))
+        let left = side(left)
+        let right = side(right)
+        let one = try wanted(left.volumes())
+        let other = try wanted(right.volumes())
         let common = one.keys.filter { other[$0] != nil }.sorted { $0.id < $1.id }
         try noteOmissions((left, one), (right, other))
         let total = common.reduce(0) { $0 + (one[$1] ?? 0) + (other[$1] ?? 0) }

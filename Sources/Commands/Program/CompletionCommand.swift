@@ -1,5 +1,5 @@
-internal import CommandSupport
-internal import Flags
+import CommandSupport
+import Flags
 
 /// `weed completion`: prints the scripts with which shells complete command lines.
 ///

@@ -1,6 +1,6 @@
-internal import CommandSupport
-internal import Flags
-internal import ReplicaControl
+import CommandSupport
+import Flags
+import ReplicaControl
 
 /// `weed version`.
 struct VersionCommand: Runnable {

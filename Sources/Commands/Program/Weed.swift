@@ -1,12 +1,12 @@
-internal import ClusterCommands
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import FoundationEssentials
-internal import Glibc
-internal import Images
-internal import Log
-internal import Platform
+import ClusterCommands
+import ClusterClient
+import CommandSupport
+import Flags
+import FoundationEssentials
+import Glibc
+import Images
+import Log
+import Platform
 
 /// The `weed` command: the servers of a blob store, and their tools.
 package enum Weed {

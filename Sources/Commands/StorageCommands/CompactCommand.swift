@@ -1,11 +1,11 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Model
+import Needles
+import Platform
+import ReplicaControl
 
 /// `weed compact`: compaction of volumes whose server is stopped.
 struct CompactCommand: Previewable {
@@ -48,7 +48,8 @@ struct CompactCommand: Previewable {
         guard selection.ids.isEmpty else {
             return try selection.volumes(missing: CommandFailure.state)
         }
-        let (found, omitted) = (try selection.dataFiles(), try selection.omittedVolumes())
+        let found = try selection.dataFiles()
+        let omitted = try selection.omittedVolumes()
         Omissions.note(omitted.filter { !$0.isInShards }.omission)
         let encoded = found.filter(\.isThin).map(\.name) + omitted.filter(\.isInShards).map(\.name)
         if !encoded.isEmpty {

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Needles
+import Platform
+import ReplicaControl
 
 /// `weed index`: inspects the index of a volume, even while its server is running.
 enum IndexCommand {

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Model
-internal import Needles
-internal import Platform
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Model
+import Needles
+import Platform
 
 /// `weed index export`: writes volume indexes in SeaweedFS's `.idx` format.
 struct IndexExport: Previewable {
@@ -138,7 +138,9 @@ struct IndexExport: Previewable {
         defer { owners.restore() }
         let wanted = offsetBytes.flatMap(OffsetWidth.init)
         if let wanted { store.tell(wanted) }
-        let (width, count, failed) = (store.offsetWidth, store.volumes.count, store.failedVolumes)
+        let width = store.offsetWidth
+        let count = store.volumes.count
+        let failed = store.failedVolumes
         let missing = store.handOver()
         guard let width else {
             throw CommandFailure(

@@ -1,11 +1,11 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
-internal import VolumeCopy
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import VolumeCopy
 
 extension VolumeOnDisk {
     /// Writes the JSON fields that identify the volume.
@@ -17,7 +17,9 @@ extension VolumeOnDisk {
 
     /// Reads the volume without changing it, and counts its live files and its damaged regions.
     func survey() throws -> (files: Int, garbage: UInt64, damages: Int) {
-        var (files, garbage, damages) = (0, UInt64(0), 0)
+        var files = 0
+        var garbage = UInt64(0)
+        var damages = 0
         try openReadOnly().scan(includingObsolete: true) { item in
             switch item {
             case .file, .unreadable: files += 1

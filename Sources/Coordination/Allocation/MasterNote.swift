@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A small document in the Raft state, which masters of earlier releases keep without reading it.
 ///

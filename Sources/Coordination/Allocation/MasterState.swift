@@ -1,5 +1,5 @@
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// The masters' replicated state machine: allocated volume ids and needle keys, and the catalog.
 ///

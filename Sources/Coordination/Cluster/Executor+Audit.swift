@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The periodic audit, which checks that the members of each volume have the same files.
 extension Executor {

@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// Runs the scheduler's jobs and the periodic maintenance tasks for one leader term.
 package struct Executor: Sendable {
@@ -215,7 +215,8 @@ package struct Executor: Sendable {
         guard let interval = settings.vacuumInterval else { return }
         while true {
             try await environment.sleep(interval)
-            var (ids, first) = ([VolumeID](), VolumeID?(0))
+            var ids = [VolumeID]()
+            var first = VolumeID?(0)
             while let from = first {
                 let page = try environment.withState { scheduler, map, conditions in
                     scheduler.vacuumCandidates(from: from, map, conditions)
@@ -254,7 +255,8 @@ package struct Executor: Sendable {
     }
 
     private func volumesWithMissingShards(in catalog: Catalog) throws(Obstacle) -> [VolumeID] {
-        var (encoded, lost) = ([VolumeID](), [VolumeID]())
+        var encoded = [VolumeID]()
+        var lost = [VolumeID]()
         catalog.forEachRow { if !$0.encodings.listed.isEmpty { encoded.append($0.id) } }
         for start in stride(from: 0, to: encoded.count, by: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ -> [VolumeID] in

@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// A tool's request for another replication setting, which is answered once the catalog has it.
 ///
@@ -15,7 +15,8 @@ package struct ReplicationRequest: Sendable {
     private let setting: ReplicaPlacement
 
     package init(_ setting: ReplicaPlacement, for id: VolumeID) {
-        (self.id, self.setting) = (id, setting)
+        self.id = id
+        self.setting = setting
     }
 
     /// Commits the setting, and returns the one that the volume's replicas are to have.

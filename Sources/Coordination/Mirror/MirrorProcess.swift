@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// The rounds of `weed mirror run`, which copies in whichever direction the roles require.
 ///
@@ -25,9 +25,9 @@ package struct MirrorProcess {
         keepDeleted: Duration, _ environment: any MirrorEnvironment
     ) {
         views = [SiteView(one, environment), SiteView(other, environment)]
-        (self.environment, self.keepDeleted, id) = (
-            environment, keepDeleted, environment.random() | 1
-        )
+        self.environment = environment
+        self.keepDeleted = keepDeleted
+        id = environment.random() | 1
         throttle = Throttle(bytesPerSecond: bytesPerSecond, environment)
         reports = [MirrorReport(process: id), MirrorReport(process: id)]
     }
@@ -129,7 +129,8 @@ package struct MirrorProcess {
     }
 
     private mutating func logProblems() {
-        let (findings, now) = (reports[0].findings, environment.now)
+        let findings = reports[0].findings
+        let now = environment.now
         var lines = findings.problems.map(\.text)
         if findings.disputedFiles + findings.damagedFiles > 0 {
             lines.append(

@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Replication
+import Model
+import ReplicaControl
+import Replication
 
 /// An open replica on one of the sites, as a round has seen it.
 struct SiteReplica: ReplicaReader {
@@ -51,7 +51,8 @@ struct KeyStates: Sendable {
         guard let replica, !keys.isEmpty else { return }
         let reply = try await replica.read(.states(keys))
         for state in reply.keys { states[state.key] = state }
-        (clock, receivedAt) = (reply.clock, environment.now)
+        clock = reply.clock
+        receivedAt = environment.now
         currentSince = receivedAt - reply.currentFor
         tombstonesSince = receivedAt - reply.keepsTombstonesFor
     }

@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import ReplicaControl
+import Synchronization
 
 /// A leader's overview, with the times between which it was made.
 struct TimedOverview: Sendable {
@@ -88,7 +88,8 @@ final class SiteView: Sendable {
     private let state = Mutex(State())
 
     init(_ site: any SiteAccess, _ environment: any MirrorEnvironment) {
-        (self.site, self.environment) = (site, environment)
+        self.site = site
+        self.environment = environment
     }
 
     /// Asks the leader for its overview and for the rows that have changed.
@@ -97,7 +98,8 @@ final class SiteView: Sendable {
             let askedAt = environment.now
             var overview = try await site.describe(
                 after: state.withLock { $0.cursor }, reporting: report)
-            let (receivedAt, page) = (environment.now, exchange(&overview.rows, with: ChangePage()))
+            let receivedAt = environment.now
+            let page = exchange(&overview.rows, with: ChangePage())
             state.withLock { state in
                 if page.cursor.log != state.cursor.log {
                     state.changed.formUnion(exchange(&state.rows, with: [:]).keys)
@@ -139,7 +141,8 @@ final class SiteView: Sendable {
     }
 
     private func poll(_ before: Server, as number: Int) async {
-        var (server, askedAt) = (before, environment.now)
+        var server = before
+        var askedAt = environment.now
         do throws(StepError) {
             var hasMore = true
             while hasMore {
@@ -158,14 +161,15 @@ final class SiteView: Sendable {
                     for entry in page.entries { state.set(entry, of: entry.volume, on: number) }
                     for id in page.removed { state.set(nil, of: id, on: number) }
                 }
-                (server.cursor, server.site, hasMore) = (page.cursor, changes.site, page.hasMore)
+                server.cursor = page.cursor
+                server.site = changes.site
+                hasMore = page.hasMore
             }
             server.failure = nil
         } catch {
             // A server that does not answer may take only a third of the rounds' time.
-            (server.failure, server.retryAt) = (
-                error.description, environment.now + (environment.now - askedAt) * 2
-            )
+            server.failure = error.description
+            server.retryAt = environment.now + (environment.now - askedAt) * 2
         }
         state.withLock { [server] state in
             if (before.failure == nil) != (server.failure == nil) {

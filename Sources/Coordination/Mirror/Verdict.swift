@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// Decides whether the primary's state of a key may replace a file on the standby.
 ///

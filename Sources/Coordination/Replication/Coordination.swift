@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Coordinates one client change (a write or delete) across all members, including its retries.
 ///
@@ -155,7 +155,9 @@ final class Coordination: Sendable {
             epoch: epoch, version: host.versions.withLock { $0.next(wallClock: wallClock) },
             generation: change.generation)
         let isRepeated = progress.withLock { progress in
-            (progress.pending, progress.local, progress.replies) = (peers.count + 1, nil, [])
+            progress.pending = peers.count + 1
+            progress.local = nil
+            progress.replies = []
             progress.triedAt = wallClock
             return progress.isRepeated
         }
@@ -252,7 +254,8 @@ final class Coordination: Sendable {
     private func recover(_ combined: AttemptResult, in epoch: UInt64) {
         progress.withLock { progress in
             if combined.mayHaveEffect {
-                (progress.partialEpoch, progress.isRepeated) = (epoch, true)
+                progress.partialEpoch = epoch
+                progress.isRepeated = true
             }
             if !combined.text.isEmpty { progress.lastFailure = combined.text }
             progress.repetitions += 1
@@ -354,7 +357,9 @@ private struct AttemptResult {
         case .failure(.superseded(let version)): newest = version
         case .failure(.wrongEpoch): endsEpoch = true
         case .failure(.local(let error)) where error.isRefusal: localError = .local(error)
-        case .failure(let error): (localError, mayHaveEffect) = (error, true)
+        case .failure(let error):
+            localError = error
+            mayHaveEffect = true
         }
         var lines: [String] = []
         for (peer, reply) in replies {
@@ -364,7 +369,8 @@ private struct AttemptResult {
             // applied it the first time.
             case .failure(.overloaded): mayHaveEffect = true
             case .failure(.superseded(let version)):
-                (newest, mayHaveEffect) = (max(newest ?? 0, version), true)
+                newest = max(newest ?? 0, version)
+                mayHaveEffect = true
             case .failure(.wrongEpoch):
                 endsEpoch = true
                 lines.append("\(peer): its replica is not active")
@@ -373,7 +379,8 @@ private struct AttemptResult {
                 failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")
             case .failure(let reason):
-                (mayHaveEffect, endsEpoch) = (true, true)
+                mayHaveEffect = true
+                endsEpoch = true
                 failedPeers.append(peer)
                 lines.append("\(peer): \(reason)")
             }

@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Identifies a needle by volume and key, ignoring its cookie.
 struct KeyRef: Hashable, Sendable {
@@ -90,7 +90,8 @@ struct VersionTable {
         guard version < VersionTable.versionLimit, version > recent[ref] ?? earlier[ref] ?? floor
         else { return highest }
         if recent.count >= limit {
-            (floor, highestEarlier) = (highestEarlier, highest)
+            floor = highestEarlier
+            highestEarlier = highest
             swap(&earlier, &recent)
             recent.removeAll(keepingCapacity: true)
         }

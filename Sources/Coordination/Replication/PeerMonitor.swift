@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Tracks the peers to which this server cannot replicate, so that heartbeats can report them.
 ///
@@ -39,7 +39,8 @@ final class PeerMonitor: Sendable {
         let isBusy = watches.withLock { watches in
             var watch = watches[peer] ?? Watch()
             let isBusy = watch.isChecking
-            (watch.isOutdated, watch.isChecking) = (isBusy, true)
+            watch.isOutdated = isBusy
+            watch.isChecking = true
             watch.round += 1
             watches[peer] = watch
             return isBusy

@@ -1,4 +1,4 @@
-internal import ReplicaControl
+import ReplicaControl
 
 /// What a replica knows about whether it is current, which decides who may serve its reads.
 package enum ReadRule: Sendable, Hashable {
@@ -109,7 +109,10 @@ package struct ReadDetour: Sendable, Hashable {
     package let peers: Peers
     let reason: Reason
 
-    init(_ peers: Peers, _ reason: Reason) { (self.peers, self.reason) = (peers, reason) }
+    init(_ peers: Peers, _ reason: Reason) {
+        self.peers = peers
+        self.reason = reason
+    }
 
     /// Whether to give up on a slow peer early, because no leader has said that it is alive.
     package var skipsSlowPeers: Bool { if case .outOfTouch = reason { true } else { false } }

@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// The replication state of one open volume: which changes it admits, and how many are in flight.
 ///
@@ -178,7 +178,8 @@ final class Replica: Sendable {
     func drain() async {
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isIdle = state.withLock { state in
-                (state.drains, state.admittedLate) = (state.drains + 1, 0)
+                state.drains += 1
+                state.admittedLate = 0
                 if state.admitted > 0 { state.drainWaiters.append { continuation.resume() } }
                 return state.admitted == 0
             }
@@ -233,18 +234,22 @@ final class Replica: Sendable {
     /// Resets the replica after the masters' catalog was enabled, disabled or replaced, so that
     /// earlier directives no longer apply.
     func follow(_ masters: ReplicaHost.Masters, openID: OpenID) {
-        let (isAlone, isSealed) = (Replica.isAlone(volume), volume.hold == .sealed)
+        let isAlone = Replica.isAlone(volume)
+        let isSealed = volume.hold == .sealed
         change { state in
             let wasUnmanaged = state.isUnmanaged
             state.isUnmanaged = masters == .withoutCatalog
             if case .catalog(let authority) = masters { state.authority = authority }
             var reopened = state.status
-            (reopened.openID, reopened.epoch) = (openID, 0)
-            (state.status, state.standby) = (reopened, nil)
+            reopened.openID = openID
+            reopened.epoch = 0
+            state.status = reopened
+            state.standby = nil
             if wasUnmanaged || state.isUnmanaged {
                 // Keep accepting changes while the new masters take over the volume.
                 state.status.phase = isAlone ? .single : isSealed ? .inactive : .compatibility
-                (state.status.isWitness, state.status.configured) = (false, nil)
+                state.status.isWitness = false
+                state.status.configured = nil
             } else if !state.status.phase.isServing {
                 state.status.phase = .inactive
             }

@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// The audit: a read-only comparison of members that are active or fenced.
 ///

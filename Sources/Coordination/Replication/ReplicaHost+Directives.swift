@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
+import Model
+import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// Handles the leader's directives and the queries of other replicas.
 extension ReplicaHost {
@@ -18,7 +18,8 @@ extension ReplicaHost {
             reply.digest = try await fence(replica, directive, resetsChanges: resetsChanges)
             reply.currentFor = replica.currentTime(at: environment.now)
         case .storeEpoch:
-            let (recorder, epoch) = (recorder(replica), storedEpoch(of: directive, replica))
+            let recorder = recorder(replica)
+            let epoch = storedEpoch(of: directive, replica)
             try await whileFenced(replica, directive) { try recorder.storeEpoch(epoch) }
         case .activate(let activation): try await activate(replica, directive, activation)
         case .standBy(let standby): try await standBy(replica, directive, standby)
@@ -117,7 +118,8 @@ extension ReplicaHost {
             // With `resetsChanges`, the leader is about to accept this replica's content as
             // current. Make the replica a witness, so that it keeps serving reads while fenced.
             if resetsChanges, state.status.phase.isServing { state.status.isWitness = true }
-            (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
+            state.status.epoch = directive.epoch
+            state.status.phase = .fenced
             if resetsChanges { state.status.hasUnreplicatedChanges = false }
             state.standby?.reason = ""
         }
@@ -146,12 +148,14 @@ extension ReplicaHost {
             guard state.status.openID == directive.openID else { throw state.refusal(directive) }
             // Compatibility mode guarantees no consistency, so it needs no prior fence.
             if activation.mode == .compatibility, directive.epoch > state.status.epoch {
-                (state.status.epoch, state.status.phase) = (directive.epoch, .fenced)
+                state.status.epoch = directive.epoch
+                state.status.phase = .fenced
             }
             return state.status.epoch == directive.epoch && state.status.phase.isServing
         }
         guard !isDone else { return }
-        let (volume, recorder) = (replica.volume, recorder(replica))
+        let volume = replica.volume
+        let recorder = recorder(replica)
         let epoch = storedEpoch(of: directive, replica)
         try await whileFenced(replica, directive) {
             // Ignore a failure to store the activation, so that a replica in a full or unwritable
@@ -205,7 +209,8 @@ extension ReplicaHost {
                 guard !standby.isMember || state.status.phase == .single, isNewer else {
                     throw state.refusal(directive)
                 }
-                (state.status.epoch, state.status.phase) = (directive.epoch, .inactive)
+                state.status.epoch = directive.epoch
+                state.status.phase = .inactive
             }
             state.standby = standby
             guard !standby.isMember else { return }
@@ -280,7 +285,9 @@ extension Replica.State {
         }
         status.isWitness = true
         if activation.replication != nil { status.configured = nil }
-        (stampEpoch, standby, partialKeys) = (authority &+ status.epoch, nil, [])
+        stampEpoch = authority &+ status.epoch
+        standby = nil
+        partialKeys = []
         peers = activation.mode == .epochs ? activation.peers : []
     }
 }

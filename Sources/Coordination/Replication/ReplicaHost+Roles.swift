@@ -1,6 +1,6 @@
 package import Needles
-internal import ReplicaControl
-internal import Synchronization
+import ReplicaControl
+import Synchronization
 
 /// A replica's own view of its membership, which limits what admin tools may do to it.
 package enum ReplicaRole: Sendable, Hashable {

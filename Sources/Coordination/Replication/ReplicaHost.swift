@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// Runs the replication protocol on one volume server: client changes (writes and deletes), the
 /// leader's directives, and reads between replicas.
@@ -407,7 +407,8 @@ package final class ReplicaHost: Sendable {
             return known
         }
         guard environment.volume(volume.id) === volume else { return nil }
-        let (openID, now) = (newOpenID(), environment.now)
+        let openID = newOpenID()
+        let now = environment.now
         let (replica, replaced) = table.withLock { table -> (Replica, Replica?) in
             let known = table.replicas[volume.id]
             if let known, known.volume === volume { return (known, nil) }
@@ -433,8 +434,10 @@ package final class ReplicaHost: Sendable {
     /// Deactivates the replica of a closed volume, so that its waiting changes are forwarded.
     private func retire(_ replica: Replica) {
         replica.change { state in
-            (state.status.phase, state.status.isWitness) = (.inactive, false)
-            (state.status.openID, state.isUnmanaged) = (0, false)
+            state.status.phase = .inactive
+            state.status.isWitness = false
+            state.status.openID = 0
+            state.isUnmanaged = false
             state.standby = Standby(isMember: false, witnesses: state.standby?.witnesses ?? [])
         }
     }
@@ -455,14 +458,15 @@ package final class ReplicaHost: Sendable {
         status.base = volume.base
         (status.history.firstWrite, status.history.formerSize) = volume.history
         if status.base != nil {
-            (status.localSize, status.objectFault) = (
-                volume.localSize, ObjectCheck(of: volume)?.fault
-            )
+            status.localSize = volume.localSize
+            status.objectFault = ObjectCheck(of: volume)?.fault
         }
         let scrub = volume.scrubStatus
-        (status.scrubbedAt, status.isScrubOverdue) = (scrub.scrubbedAt ?? 0, scrub.isOverdue)
+        status.scrubbedAt = scrub.scrubbedAt ?? 0
+        status.isScrubOverdue = scrub.isOverdue
         if let file = volume.replicaFile {
-            (status.wasActive, status.storedEpoch) = (file.wasActive, file.epoch)
+            status.wasActive = file.wasActive
+            status.storedEpoch = file.epoch
             status.hasUsedEpochs = file.hasUsedEpochs
             status.goal = ProtectionGoal(stored: file.goal)
             if file.directory != environment.directoryID(of: volume).stableHash {

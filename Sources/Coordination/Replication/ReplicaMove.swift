@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Carries out a `moveToDirectory` directive.
 ///
@@ -16,13 +16,16 @@ final class ReplicaMove: Sendable {
     private var environment: any ReplicaEnvironment { host.environment }
 
     init(of replica: Replica, _ directive: Directive, _ host: ReplicaHost) {
-        (self.replica, self.directive, self.host) = (replica, directive, host)
+        self.replica = replica
+        self.directive = directive
+        self.host = host
     }
 
     /// Returns the replica in the target directory.
     func run(to target: DirectoryID) async throws(StepError) -> Replica {
         try ifAllowed { _ in }
-        let (volume, id) = (replica.volume, directive.volume)
+        let volume = replica.volume
+        let id = directive.volume
         guard DirectoryID(environment.directoryID(of: volume)) != target else { return replica }
         let move = try await environment.run(for: id, isLong: false) { [environment] in
             do {

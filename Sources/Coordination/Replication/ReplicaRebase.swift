@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Carries out a `rebase` directive.
 ///
@@ -18,7 +18,9 @@ final class ReplicaRebase: Sendable {
         _ rebase: Rebase, of replica: Replica, _ directive: Directive,
         _ environment: any ReplicaEnvironment
     ) {
-        (self.rebase, self.replica, self.directive) = (rebase, replica, directive)
+        self.rebase = rebase
+        self.replica = replica
+        self.directive = directive
         access = ReplicaAccess(volume: replica.volume, environment: environment)
     }
 

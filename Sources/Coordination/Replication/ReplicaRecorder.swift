@@ -1,6 +1,6 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Model
+import Needles
+import ReplicaControl
 
 /// Records a replica's membership state on disk, in its ``ReplicaFile``.
 ///
@@ -47,9 +47,9 @@ struct ReplicaRecorder: Sendable {
         try volume.updateReplicaFile { file in
             let old = file
             var new = ReplicaFile(directory: directory, wasActive: true)
-            (new.epoch, new.peers, new.goal) = (
-                epoch, activation.peers, activation.goal?.stored ?? 0
-            )
+            new.epoch = epoch
+            new.peers = activation.peers
+            new.goal = activation.goal?.stored ?? 0
             new.hasUsedEpochs =
                 activation.mode == .epochs
                 || old.map { $0.hasUsedEpochs || !$0.peers.isEmpty } == true

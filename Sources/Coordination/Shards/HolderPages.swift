@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import ReplicaControl
+import Synchronization
 
 /// What all reads from shards on one server share.
 final class ShardAccess: Sendable {
@@ -125,7 +125,8 @@ final class HolderPages: PageSource {
     }
 
     private func readLocally(_ request: PageRequest) throws(StepError) -> PageRun {
-        let (store, format) = (access.store, format)
+        let store = access.store
+        let format = format
         if let run = store.readCached(request.pages, of: request.shard, format) { return run }
         let copy = try store.listedCopy(of: format.id(of: request.shard))
         let result = environment.readDisk(of: copy.directory.number, isPatient: isPatient) {

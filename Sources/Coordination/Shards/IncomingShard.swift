@@ -1,10 +1,10 @@
-internal import Replication
-internal import Erasure
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Replication
+import Erasure
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Writes a shard under a temporary name, and installs it once it is whole, checked and synced.
 final class IncomingShard: ShardSink {
@@ -89,7 +89,8 @@ final class IncomingShard: ShardSink {
             try unsafe last.file.write(bytes.span.bytes, at: 0)
             try last.file.sync()
             var stored = copy
-            (stored.header, stored.size) = (header, format.fileSize)
+            stored.header = header
+            stored.size = format.fileSize
             stored.checkedAt = store.wallSeconds
             try store.install(stored, from: temporary, isFirst: isFirst)
             intake.release(copy)

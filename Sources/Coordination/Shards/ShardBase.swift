@@ -1,8 +1,8 @@
-internal import Erasure
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Reads a base from its shards, and decides how hard to try before a read fails.
 struct ShardBase: BaseSource {

@@ -1,8 +1,8 @@
-internal import Erasure
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
+import Erasure
+import Model
+import Needles
+import Platform
+import ReplicaControl
 
 /// What a server knows about one shard file.
 struct ShardCopy: Sendable {
@@ -52,6 +52,8 @@ struct ShardCopy: Sendable {
 
     /// Takes over what a check has found so far.
     mutating func apply(_ check: ShardCheck) {
-        (header, size, isDamaged) = (check.header, check.fileSize, check.isIntact == false)
+        header = check.header
+        size = check.fileSize
+        isDamaged = check.isIntact == false
     }
 }

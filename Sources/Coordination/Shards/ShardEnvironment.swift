@@ -93,7 +93,8 @@ package struct ShardRoom: Sendable {
         usableBytes: UInt64, borrowableBytes: UInt64 = 0, refusal: String? = nil,
         isDraining: Bool = false
     ) {
-        (self.usableBytes, self.borrowableBytes) = (usableBytes, isDraining ? 0 : borrowableBytes)
+        self.usableBytes = usableBytes
+        self.borrowableBytes = isDraining ? 0 : borrowableBytes
         self.refusal = refusal ?? (isDraining ? "is being drained" : nil)
     }
 }

@@ -1,11 +1,11 @@
-internal import Replication
+import Replication
 package import Erasure
 package import Log
 package import Model
 package import Needles
 package import Platform
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// The totals of a ``ShardHost`` since its server started.
 package struct ShardCounters: Sendable, Equatable {
@@ -37,7 +37,8 @@ package final class ShardHost: Sendable {
         objectWriter: ObjectWriter = ObjectWriter(),
         scrubPeriod: UInt64 = 0, maintenance: MaintenanceBudget? = nil, logger: Logger
     ) {
-        (self.geometry, self.objectWriter) = (geometry, objectWriter)
+        self.geometry = geometry
+        self.objectWriter = objectWriter
         self.scrubPeriod = scrubPeriod
         self.maintenance = maintenance
         store = ShardStore(environment, logger: logger)
@@ -96,7 +97,8 @@ package final class ShardHost: Sendable {
             case .write(let request): reply.encoding = try write(request, progress)
             case .verify(let id):
                 let copy = try verify(id, progress)
-                (reply.shards, reply.encoding) = ([copy.status], copy.header?.encoding)
+                reply.shards = [copy.status]
+                reply.encoding = copy.header?.encoding
             case .remove(let id, let nonce): try store.remove(id, nonce: nonce)
             case .extract(let extraction): reply.lostFiles = try extract(extraction, progress)
             case .locate(let id): _ = try locator.retainedLocations(of: id)?.refresh(environment)
@@ -141,7 +143,8 @@ package final class ShardHost: Sendable {
 
     private func verify(_ id: ShardID, _ progress: ShardProgress) throws -> ShardCopy {
         let copy = try store.listedCopy(of: id)
-        let (disk, path) = (copy.directory.disk, copy.directory.path)
+        let disk = copy.directory.disk
+        let path = copy.directory.path
         do {
             var check = try copy.makeCheck()
             while check.isIntact == nil {

@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Chooses the directories of incoming shards, and limits their number.
 final class ShardIntake: Sendable {
@@ -36,7 +36,8 @@ final class ShardIntake: Sendable {
             .map { ($0, room(in: $0.number, for: name.id)) }
         let siblings = format.encoding.checksums.indices.filter { $0 != upload.number }
             .compactMap { store.copies(of: format.id(of: $0)).first?.directory.number }
-        let (nonce, now) = (store.environment.random(), store.wallSeconds)
+        let nonce = store.environment.random()
+        let now = store.wallSeconds
         return try claims.withLock { (claims) throws(StepError) in
             guard claims.count < Self.limit else {
                 throw StepError(.failed, "the server is receiving \(Self.limit) shards; try again")

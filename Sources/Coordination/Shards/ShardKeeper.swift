@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Log
-internal import Platform
-internal import Synchronization
+import Erasure
+import Log
+import Platform
+import Synchronization
 
 /// Keeps a ``ShardStore`` in agreement with the files of one directory, and saves their marks.
 final class ShardKeeper: Sendable {
@@ -105,7 +105,8 @@ final class ShardKeeper: Sendable {
                 try disk.replaceFile(
                     scrubStatePath, in: directory.path, with: ShardScrubState(copies).bytes)
             }
-            (state.savedRevision, state.hasWarned) = (revision, false)
+            state.savedRevision = revision
+            state.hasWarned = false
         } catch {
             guard !exchange(&state.hasWarned, with: true) else { return }
             store.logger.warning("cannot save which shards are scrubbed or damaged: \(error)")

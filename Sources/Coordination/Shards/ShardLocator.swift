@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import ReplicaControl
+import Synchronization
 
 /// The last known locations of the shards of one encoding.
 final class KnownLocations: Sendable {
@@ -36,7 +36,8 @@ final class KnownLocations: Sendable {
     /// - Returns: The leader's answer.
     func refresh(_ environment: any ShardEnvironment) throws(StepError) -> [ShardLocation] {
         let found = try environment.locate(format.encoding.id, of: format.volume)
-        let (numbers, now) = (Set(found.map(\.number)), environment.now)
+        let numbers = Set(found.map(\.number))
+        let now = environment.now
         state.withLock { state in
             let merged = found + state.locations.filter { !numbers.contains($0.number) }
             state.pause =

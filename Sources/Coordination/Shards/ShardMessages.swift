@@ -1,4 +1,4 @@
-internal import Erasure
+import Erasure
 package import Model
 package import ReplicaControl
 

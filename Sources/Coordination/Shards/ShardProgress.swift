@@ -1,6 +1,6 @@
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Reports the progress of one operation, keeps it within the maintenance rate, and stops it.
 final class ShardProgress: Sendable {

@@ -1,6 +1,6 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
+import Erasure
+import Model
+import ReplicaControl
 
 /// The shard files of a server, and the table that its heartbeats report.
 ///

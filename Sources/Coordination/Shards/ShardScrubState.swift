@@ -1,4 +1,4 @@
-internal import Erasure
+import Erasure
 
 /// A directory's `shards.progress` file, which keeps scrub times and known damage across restarts.
 ///

@@ -1,8 +1,8 @@
-internal import Erasure
-internal import Log
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Log
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Verifies every shard of one directory within each period, on the schedule that volumes have.
 ///
@@ -88,8 +88,11 @@ final class ShardScrubber: Sendable {
     /// A shard is due after half of the period, and its deadline is at four fifths.
     private func plan(_ state: inout State) {
         let copies = store.copies(in: directory).sorted { $0.checkedAt < $1.checkedAt }
-        let (now, dueAge, deadline) = (store.wallSeconds, max(1, period / 2), period * 4 / 5)
-        var (bytes, wait) = (UInt64(0), dueAge)
+        let now = store.wallSeconds
+        let dueAge = max(1, period / 2)
+        let deadline = period * 4 / 5
+        var bytes = UInt64(0)
+        var wait = dueAge
         state.rate = Self.leastRate
         for copy in copies {
             // A time far in the future was taken from a wrong clock.

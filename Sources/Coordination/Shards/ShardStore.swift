@@ -1,11 +1,11 @@
-internal import Replication
-internal import Erasure
-internal import Log
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Replication
+import Erasure
+import Log
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Reads, installs and removes the shard files of a server, and records what is found about them.
 final class ShardStore: Sendable {
@@ -172,7 +172,8 @@ final class ShardStore: Sendable {
             let isNewlyDamaged = current.isDamaged && !copy.isDamaged
             current.apply(check)
             if isNewlyDamaged { current.isDamaged = true }
-            (current.checkedAt, current.isScrubOverdue) = (now, false)
+            current.checkedAt = now
+            current.isScrubOverdue = false
         }
     }
 

@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Erasure
+import Model
+import Needles
+import ReplicaControl
 
 /// Carries out one ``ShardWrite``: computes the shards in one pass, and streams them to their targets.
 struct ShardWriter {

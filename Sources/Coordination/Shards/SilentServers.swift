@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Remembers the servers that missed a deadline, so that only an occasional read waits for them.
 final class SilentServers: Sendable {

@@ -269,8 +269,10 @@ extension MasterCore {
     /// Assigns file ids, creating volumes and reserving keys as needed.
     func assign(_ request: AssignRequest) async throws(AssignRefusal) -> Assigned {
         var keys: (window: Range<NeedleKey>, term: LeaderTerm?)?
-        var (request, waits) = (request, 0)
-        var (fallbacks, firstRefusal) = (AssignFallbacks(), AssignRefusal?.none)
+        var request = request
+        var waits = 0
+        var fallbacks = AssignFallbacks()
+        var firstRefusal = AssignRefusal?.none
         let warmDeadline = ContinuousClock.now + configuration.warmUpTimeout
         while true {
             let (attempt, term, stateVersion) = shared.withLock { shared in
@@ -323,7 +325,8 @@ extension MasterCore {
                         noteRefusal(of: request.layout)
                         throw error
                     }
-                    (waits, firstRefusal) = (0, firstRefusal ?? error)
+                    waits = 0
+                    firstRefusal = firstRefusal ?? error
                     // The client should wait if any of the disk types will have room again.
                     if case (.noFreeSlots?, .unavailable) = (firstRefusal, error) {
                         firstRefusal = error
@@ -359,7 +362,8 @@ extension MasterCore {
     private func noteRefusal(of request: RequestedLayout) {
         counters.assignsWithoutVolume.add(request.key.collection)
         shared.withLock { shared in
-            let (topology, now) = (shared.topology, shared.conditions.now)
+            let topology = shared.topology
+            let now = shared.conditions.now
             shared.leader?.unplacedUploads.note(request, in: topology, now: now)
         }
     }

@@ -16,7 +16,8 @@ struct PassingShortage {
     private let expectsOwnServer: Bool
 
     init(_ state: MasterShared, layout: LayoutKey) {
-        (topology, self.layout) = (state.topology, layout)
+        topology = state.topology
+        self.layout = layout
         expectsOwnServer = state.hasVolumeServer && state.foreignClusterRefusal == nil
     }
 

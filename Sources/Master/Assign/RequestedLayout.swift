@@ -16,7 +16,8 @@ package struct RequestedLayout: Sendable {
 
     /// Creates a request that names nothing.
     init(defaultReplication: ReplicaPlacement) {
-        (key, lacks) = (LayoutKey(replication: defaultReplication), (true, true, true))
+        key = LayoutKey(replication: defaultReplication)
+        lacks = (true, true, true)
     }
 
     /// Parses request parameters, of which the empty ones are left open.

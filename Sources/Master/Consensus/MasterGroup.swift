@@ -115,7 +115,8 @@ package final class MasterGroup: Sendable {
                 leaderChanges.add(leader.http)
             }
             if view.leader != nil {
-                (view.startedAt, view.leaderlessSince) = (nil, nil)
+                view.startedAt = nil
+                view.leaderlessSince = nil
             } else if view.leaderlessSince == nil {
                 view.leaderlessSince = .now
             }

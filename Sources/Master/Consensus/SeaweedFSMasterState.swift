@@ -121,7 +121,9 @@ struct SeaweedFSMasterState: Sendable, Hashable {
     private static func unpacked(_ text: ArraySlice<UInt8>) -> [UInt8] {
         let alphabet = Array(
             "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-        var (bits, count, bytes) = (UInt32(0), 0, [UInt8]())
+        var bits = UInt32(0)
+        var count = 0
+        var bytes = [UInt8]()
         for character in text {
             guard let value = alphabet.firstIndex(of: character) else { break }
             bits = bits << 6 | UInt32(value)

@@ -54,7 +54,8 @@ extension LeaderEnvironment {
                 server.withReplica(of: id) { replica in
                     guard replica.info.compactRevision == revision else { return }
                     replica.info.compactRevision &+= 1
-                    (replica.info.size, replica.info.deletedByteCount) = (result.size, 0)
+                    replica.info.size = result.size
+                    replica.info.deletedByteCount = 0
                 }
             }
             shared.topology.refresh(id)

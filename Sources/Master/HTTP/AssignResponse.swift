@@ -20,7 +20,8 @@ extension ByteBuffer {
             unsafe text.write(0x2c)
             // The key is written without leading zero bytes, but with at least one byte.
             let keyDigits = max(2, (71 - fid.key.leadingZeroBitCount) / 8 * 2)
-            let (high, low) = (UInt32(fid.key >> 32), UInt32(truncatingIfNeeded: fid.key))
+            let high = UInt32(fid.key >> 32)
+            let low = UInt32(truncatingIfNeeded: fid.key)
             if keyDigits > 8 { unsafe text.write(hexadecimal: high, digits: keyDigits - 8) }
             unsafe text.write(hexadecimal: low, digits: min(keyDigits, 8))
             unsafe text.write(hexadecimal: fid.cookie, digits: 8)

@@ -100,7 +100,8 @@ extension MasterHandler {
         let leader = address.http
         let proxy = ProxyRequest(
             exchange, bodyLimit: Self.forwardedBodyLimit, expectsContinue: request.hasBody)
-        let (lane, id) = (clients.forwarded.lane(exchange.loop), ObjectIdentifier(proxy))
+        let lane = clients.forwarded.lane(exchange.loop)
+        let id = ObjectIdentifier(proxy)
         func fail(_ text: String, mayRepeat: Bool) {
             var reply = Reply.error(503, text)
             reply.retryAfter = 1

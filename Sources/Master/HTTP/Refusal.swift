@@ -9,7 +9,9 @@ package struct Refusal: Error {
     package internal(set) var cause: CauseName?
 
     package init(_ status: Int, _ text: String, cause: CauseName? = nil) {
-        (self.status, self.text, self.cause) = (status, text, cause)
+        self.status = status
+        self.text = text
+        self.cause = cause
     }
 
     /// Converts a scheduler error.
@@ -17,11 +19,21 @@ package struct Refusal: Error {
     /// The status is never 404, which clients take to mean that the master lacks these routes.
     package init(_ obstacle: Obstacle) {
         switch obstacle.kind {
-        case .invalid: (status, cause) = (400, .invalid)
-        case .refused: (status, cause) = (406, .refused)
-        case .notFound: (status, cause) = (406, .notFound)
-        case .busy: (status, cause) = (503, .busy)
-        case .overloaded: (status, cause) = (503, .overloaded)
+        case .invalid:
+            status = 400
+            cause = .invalid
+        case .refused:
+            status = 406
+            cause = .refused
+        case .notFound:
+            status = 406
+            cause = .notFound
+        case .busy:
+            status = 503
+            cause = .busy
+        case .overloaded:
+            status = 503
+            cause = .overloaded
         }
         text = obstacle.description
     }

@@ -122,7 +122,8 @@ extension MasterHandler {
                 EventCounter.uploadErrors.add("0")
                 var reply = Reply.error(500, error.volumeServerMessage, pretty: pretty)
                 if error.isOverload || error.isBeforeSending {
-                    (reply.status, reply.retryAfter) = (503, 1)
+                    reply.status = 503
+                    reply.retryAfter = 1
                 }
                 reply.send(request, exchange)
             case .clientBody(.tooLarge):

@@ -5,9 +5,9 @@ extension UploadLimits {
     init?(_ parameters: Parameters, count: UInt64, keys: @autoclosure () -> TokenKeys)
         throws(ParameterError)
     {
-        let (flag, size, types) = (
-            parameters["uploadOnly"], parameters.all("maxBytes").first, parameters.all("types")
-        )
+        let flag = parameters["uploadOnly"]
+        let size = parameters.all("maxBytes").first
+        let types = parameters.all("types")
         guard !(flag.isEmpty || flag == "false") || size != nil || !types.isEmpty else {
             return nil
         }

@@ -81,13 +81,20 @@ extension Heartbeat {
             var part = self
             part.listIndex = index
             guard !isShort else { return part }
-            (part.added, part.changed, part.removed, part.shards) = ([], [], [], [])
+            part.added = []
+            part.changed = []
+            part.removed = []
+            part.shards = []
             guard number <= pieces.count else {
                 part.part = .last
                 return part
             }
-            (part.volumes, part.listIndex, part.absences) = (nil, nil, [:])
-            (part.ecShards, part.addedEcShards, part.removedEcShards) = (nil, [], [])
+            part.volumes = nil
+            part.listIndex = nil
+            part.absences = [:]
+            part.ecShards = nil
+            part.addedEcShards = []
+            part.removedEcShards = []
             part.part = number == 0 ? .first(listed: volumes?.count) : .middle
             switch number == 0 ? nil : pieces[number - 1] {
             case .shards(let list): part.shards = Array(list)

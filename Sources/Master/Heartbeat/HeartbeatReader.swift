@@ -1,5 +1,5 @@
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import WireMessages
@@ -22,7 +22,8 @@ struct HeartbeatReader {
     {
         if revision == nil || revision != listRevision { list = RepeatedList() }
         // A server that is not connected yet begins with revision 0.
-        (listRevision, isExcerpt) = (revision ?? 0, false)
+        listRevision = revision ?? 0
+        isExcerpt = false
         let excerpt =
             encoded.byteCount > IntakeQueue.shortBytes ? list.excerpt(of: encoded.bytes) : nil
         if let excerpt, !excerpt.isWhole {
@@ -56,9 +57,8 @@ struct HeartbeatReader {
             var room = DirectoryRoom(
                 fileSystem: directory.fileSystem, freeBytes: directory.freeBytes,
                 usableBytes: directory.usableBytes, isOpen: directory.isOpen)
-            (room.isNearlyFull, room.lendsReserve) = (
-                directory.isNearlyFull, directory.lendsReserve
-            )
+            room.isNearlyFull = directory.isNearlyFull
+            room.lendsReserve = directory.lendsReserve
             if directory.hasReplicaReserve {
                 room.reserve = VacuumReserve(
                     replica: directory.replicaReserve, shards: directory.shardReserve)
@@ -76,7 +76,8 @@ struct HeartbeatReader {
         heartbeat.added = message.newVolumes.map { VolumeInfo($0) }
         heartbeat.changed = message.changedVolumes.map { VolumeInfo($0) }
         if isExcerpt {
-            (heartbeat.changed, heartbeat.repeatsList) = (heartbeat.volumes.take() ?? [], true)
+            heartbeat.changed = heartbeat.volumes.take() ?? []
+            heartbeat.repeatsList = true
         }
         // Within one message, an addition overrides a removal of the same volume.
         let added = Set((heartbeat.added + heartbeat.changed).map(\.id))
@@ -91,9 +92,8 @@ struct HeartbeatReader {
         heartbeat.removedEcShards = message.deletedEcShards.map { ShardInfo($0) }
         if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
         if isFull {
-            (heartbeat.problems, heartbeat.peerFailures) = (
-                message.reportedProblems, message.peerFailures
-            )
+            heartbeat.problems = message.reportedProblems
+            heartbeat.peerFailures = message.peerFailures
             heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
             heartbeat.security = SecurityStatus(
                 hasFailedReload: message.isReloadFailing,
@@ -102,10 +102,10 @@ struct HeartbeatReader {
             heartbeat.savedRecords = message.savedRecords
             heartbeat.clock = ClockStatus(message)
         }
-        (heartbeat.level, heartbeat.isStopping) = (
-            message.level, message.isStopping
-        )
-        (heartbeat.statuses, heartbeat.absences) = (message.replicaStatuses, message.volumeAbsences)
+        heartbeat.level = message.level
+        heartbeat.isStopping = message.isStopping
+        heartbeat.statuses = message.replicaStatuses
+        heartbeat.absences = message.volumeAbsences
         for list in [message.volumes, message.changedVolumes] {
             for index in list.indices where list[index].isMarkedReadOnly {
                 heartbeat.markedReadOnly.insert(list[index].id)

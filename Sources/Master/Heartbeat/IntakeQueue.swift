@@ -36,7 +36,8 @@ final class IntakeQueue: Sendable {
             {
                 if let waiter = waiters.removeValue(forKey: ticket) { return waiter }
             }
-            (isTaken, connected) = (false, [])
+            isTaken = false
+            connected = []
             return nil
         }
     }

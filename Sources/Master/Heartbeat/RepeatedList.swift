@@ -1,5 +1,5 @@
 import Model
-internal import PeerCalls
+import PeerCalls
 import ReplicaControl
 import WireMessages
 
@@ -27,7 +27,8 @@ struct RepeatedList {
 
     /// Returns `nil` if the message is malformed or too long, which its decoding then reports.
     func excerpt(of message: [UInt8]) -> Excerpt? {
-        var (all, kept) = ([Int](), [Int]())
+        var all = [Int]()
+        var kept = [Int]()
         let bytes = try? WireReader.removing(field: Self.volumesField, from: message) { entry in
             guard all.count <= Topology.serverVolumeLimit else { return true }
             var hasher = Hasher()

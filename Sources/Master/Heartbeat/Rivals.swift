@@ -48,9 +48,8 @@ extension MasterCore {
             return await group.reduce(into: [Rival]()) { if let rival = $1 { $0.append(rival) } }
         }
         guard let rival = living.first(where: { $0.url == server.url }) else { return }
-        let (new, old) = (
-            "\(server.url) (from \(link.host))", "\(rival.url) (from \(rival.link.host))"
-        )
+        let new = "\(server.url) (from \(link.host))"
+        let old = "\(rival.url) (from \(rival.link.host))"
         let refusal: HeartbeatRefusal =
             rival.sharedDirectories.isEmpty
             ? .duplicateAddress(url: new, other: old)

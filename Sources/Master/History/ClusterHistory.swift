@@ -45,7 +45,8 @@ package struct ClusterHistory: Sendable {
 
     /// Files the requests and the change of space since the previous sample.
     mutating func sample(_ disks: [Disk: DiskSpace], at now: ContinuousClock.Instant) {
-        let (origin, counts) = (origin ?? now, exchange(&unsampled, with: RequestCounts()))
+        let origin = origin ?? now
+        let counts = exchange(&unsampled, with: RequestCounts())
         self.origin = origin
         guard let before = exchange(&last, with: (now, disks)), before.at < now,
             now - before.at <= Self.longestPause

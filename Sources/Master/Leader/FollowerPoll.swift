@@ -1,6 +1,6 @@
 import Log
 import Model
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import Raft

@@ -33,7 +33,8 @@ struct LeaderIsolation {
     /// `counts` has the voters that responded. After a result, the observation starts anew.
     mutating func successor(own contacts: UInt64, followers counts: [NodeID: UInt64]) -> NodeID? {
         guard exchange(&own, with: contacts) == contacts else {
-            (silence, followers) = (0, [:])
+            silence = 0
+            followers = [:]
             return nil
         }
         silence += 1
@@ -52,7 +53,10 @@ struct LeaderIsolation {
             counts[$0.key] != nil && $0.value.rises >= LeaderIsolation.risingPolls
         }
         let best = reached.max { ($0.value.gained, $1.key) < ($1.value.gained, $0.key) }
-        if best != nil { (silence, followers) = (0, [:]) }
+        if best != nil {
+            silence = 0
+            followers = [:]
+        }
         return best?.key
     }
 }

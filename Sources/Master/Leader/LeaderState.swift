@@ -90,7 +90,8 @@ extension MasterShared {
         // The needle keys reserved at the start of the Raft term are handed out only once. A leader
         // that resumes in the same Raft term reserves new ones.
         if let window = firstKeys, window.term == raftTerm { leader.keys.finishRefill(window.keys) }
-        (firstKeys, keyCeiling) = (nil, state.keyCeiling)
+        firstKeys = nil
+        keyCeiling = state.keyCeiling
         self.leader = leader
         return term
     }
@@ -139,7 +140,8 @@ extension MasterConfiguration {
             vacuumInterval: interval(vacuumIntervalSeconds))
         settings.garbageThreshold = garbageThreshold
         settings.auditInterval = interval(auditIntervalSeconds)
-        (settings.encodeAfter, settings.encodeRatio) = (interval(encodeAfterSeconds), encodeRatio)
+        settings.encodeAfter = interval(encodeAfterSeconds)
+        settings.encodeRatio = encodeRatio
         return settings
     }
 }

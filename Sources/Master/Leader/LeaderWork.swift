@@ -172,7 +172,8 @@ extension MasterShared {
         let marked = Set(topology.legacyMembership.members.keys).union(
             topology.legacyMembership.expected.keys)
         leader?.pendingLegacyUpdates = marked.filter { state.catalog[$0] != nil }
-        (topology.catalog, topology.restrictions) = (state.catalog, [:])
+        topology.catalog = state.catalog
+        topology.restrictions = [:]
         topology.updateSoon(topology.replicaServers.keys)
         stateVersion += 1
     }

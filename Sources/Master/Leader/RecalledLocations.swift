@@ -85,7 +85,8 @@ final class PendingRemovals: Sendable {
 
     /// Queues the removals of a change, and returns its additions, which apply immediately.
     func take(_ change: LocationChange, now: ContinuousClock.Instant) -> LocationChange {
-        var (came, went) = (change, change)
+        var came = change
+        var went = change
         came.removed = []
         went.added = []
         changes.withLock { changes in

@@ -34,7 +34,8 @@ struct ToolPauses: Sendable {
     /// Notes that a lock was granted or renewed.
     mutating func noteLease(of lock: String, now: Int64) {
         guard lock == ToolPauses.presenceLock else { return }
-        (byWorker, adminServerSeenAt) = (workerPause(now: now), now)
+        byWorker = workerPause(now: now)
+        adminServerSeenAt = now
     }
 
     private func workerPause(now: Int64) -> Pause? {

@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import WireMessages
@@ -24,7 +24,8 @@ struct ToolView {
 
     /// Throws if there are volumes, but no server to list them under.
     init(_ topology: Topology, _ filter: VolumeFilter) throws(RPCError) {
-        (self.topology, self.filter) = (topology, filter)
+        self.topology = topology
+        self.filter = filter
         guard filter.isForSeaweedFS, !filter.isTopologyOnly else { return }
         let unserved = topology.unservedVolumes(filter)
         let known = filter.volumes.isEmpty ? topology.catalog.volumeIDs : Array(filter.volumes)
@@ -123,9 +124,12 @@ struct ToolView {
             }
             // Without a replication, a size or a time, no tool picks it for a repair or a deletion.
             return .with {
-                ($0.id, $0.collection) = (id, topology.catalog[id]?.collection ?? "")
-                ($0.diskType, $0.readOnly) = (diskType(of: id, on: server), true)
-                ($0.remoteStorageName, $0.remoteStorageKey) = ("unavailable", "see weed status")
+                $0.id = id
+                $0.collection = topology.catalog[id]?.collection ?? ""
+                $0.diskType = diskType(of: id, on: server)
+                $0.readOnly = true
+                $0.remoteStorageName = "unavailable"
+                $0.remoteStorageKey = "see weed status"
             }
         }
     }
@@ -145,7 +149,8 @@ struct ToolView {
         func add(_ id: VolumeID, as listedID: VolumeID, numbers: UInt32) {
             // An entry has no size, because the tools would add it to that of the replicas.
             var entry = ShardInfo(id: listedID, collection: topology.catalog[id]?.collection ?? "")
-            (entry.ecIndexBits, entry.diskType) = (numbers, diskType(of: id, on: server))
+            entry.ecIndexBits = numbers
+            entry.diskType = diskType(of: id, on: server)
             entries[entry.diskType, default: []].append(entry)
         }
         for id in omittedVolumes(on: server).sorted() where takes(id) {

@@ -93,13 +93,15 @@ final class VolumeListEncoder {
             parts += field(2, field(1, constant(Array(type.utf8))) + field(2, disk(info, server)))
         }
         var rest = outline
-        (rest.id, rest.diskInfos) = ("", [:])
+        rest.id = ""
+        rest.diskInfos = [:]
         return parts + fields(rest)
     }
 
     private func disk(_ outline: MasterPb_DiskInfo, _ server: ServerNode) -> [Part] {
         // These fields have higher numbers than the lists, and so follow them.
-        var (head, tail) = (outline, MasterPb_DiskInfo())
+        var head = outline
+        var tail = MasterPb_DiskInfo()
         swap(&head.maxVolumeCountByDisk, &tail.maxVolumeCountByDisk)
         swap(&head.diskTotalBytes, &tail.diskTotalBytes)
         swap(&head.diskFreeBytes, &tail.diskFreeBytes)

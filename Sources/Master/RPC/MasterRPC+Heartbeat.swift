@@ -2,7 +2,7 @@ import Access
 import Allocation
 import Log
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 import Synchronization
 import ReplicaControl
@@ -57,7 +57,8 @@ extension MasterRPC {
         _ response: RPCWriter<MasterPb_HeartbeatResponse>, from context: ServerContext
     ) async throws {
         try await core.awaitCatalog()
-        let (life, connection) = (HeartbeatWatchdog(), core.streams.nextConnection())
+        let life = HeartbeatWatchdog()
+        let connection = core.streams.nextConnection()
         let (greetings, greeted) = AsyncStream.makeStream(
             of: Greeted.self, bufferingPolicy: .bufferingOldest(1))
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -106,7 +107,8 @@ extension MasterRPC {
     ) async throws {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
-        var (hasResponded, awaitsList) = (false, false)
+        var hasResponded = false
+        var awaitsList = false
         func greet(_ server: String) async throws {
             guard !hasResponded else { return }
             hasResponded = true
@@ -320,7 +322,8 @@ extension MasterCore {
             $0.topologyEpoch = masters.topologyEpoch
             $0.masters = masters.memberNames
             $0.catalogAuthority = catalogAuthority
-            ($0.acceptsDeltas, $0.site) = (true, siteWords)
+            $0.acceptsDeltas = true
+            $0.site = siteWords
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

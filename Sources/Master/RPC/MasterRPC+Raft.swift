@@ -10,7 +10,8 @@ extension MasterRPC {
         request: MasterPb_RaftListClusterServersRequest, context: ServerContext
     ) async throws -> MasterPb_RaftListClusterServersResponse {
         let view = core.masters.view
-        let (raftStatus, leader) = (view.raftStatus, view.shownLeader)
+        let raftStatus = view.raftStatus
+        let leader = view.shownLeader
         let own = core.ownAddress
         return .with {
             $0.clusterServers = raftStatus.membership.members.map { member in

@@ -1,7 +1,7 @@
 import Access
 import Cluster
 import Model
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
@@ -64,9 +64,8 @@ struct MasterRPC: RPCService {
             $0.isCertificateExpiring = core.configuration.access.hasExpiringCertificate
             $0.serverContacts = core.serverContacts.load(ordering: .relaxed)
             let clock = core.clock.state
-            ($0.wallSeconds, $0.trustedSeconds) = (
-                clock.reading.wall, clock.reading.wall - clock.lag
-            )
+            $0.wallSeconds = clock.reading.wall
+            $0.trustedSeconds = clock.reading.wall - clock.lag
             $0.bootID = TrustedClock.bootID
             $0.directory = core.configuration.directory
             $0.directoryProblem = core.directoryProblem.withLock { $0 } ?? ""

@@ -1,6 +1,6 @@
 package import Log
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 package import Sockets
 

@@ -1,5 +1,5 @@
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import WireMessages

@@ -1,7 +1,7 @@
 import Cluster
 import ClusterClient
 import Model
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import WireMessages

@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-internal import PeerCalls
+import PeerCalls
 import ReplicaControl
 import WireMessages
 

@@ -14,7 +14,10 @@ package struct DrainProgress: Sendable {
     package internal(set) var volumes = 0
     package internal(set) var bytes: UInt64 = 0
 
-    init(_ conditions: Conditions) { (since, start) = (conditions.wallSeconds, conditions.now) }
+    init(_ conditions: Conditions) {
+        since = conditions.wallSeconds
+        start = conditions.now
+    }
 }
 
 /// The status of a drain, as reported to operators.
@@ -33,7 +36,8 @@ package struct DrainReport: Sendable {
     }
 
     init(_ health: DrainHealth, _ progress: DrainProgress, _ view: LeaderView) {
-        (drain, self.progress) = (health, progress)
+        drain = health
+        self.progress = progress
         let seconds = (view.conditions.now - progress.start) / .seconds(1)
         rate = UInt64(
             clamping: Int64(min(Double(progress.bytes - health.bytes) / max(seconds, 1), 1e18)))

@@ -73,7 +73,8 @@ final class SharedState: Sendable {
         var hasChanged = false
         defer { if hasChanged { stateChanged.notifyAllCoalescing() } }
         return mutex.withLock { shared in
-            let (stateVersion, wasCurrent) = (shared.stateVersion, shared.topology.outdated.isEmpty)
+            let stateVersion = shared.stateVersion
+            let wasCurrent = shared.topology.outdated.isEmpty
             let result = body(&shared)
             shared.publish()
             // Wake the task that refreshes outdated volumes only when its queue becomes non-empty.

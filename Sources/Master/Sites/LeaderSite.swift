@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Log
 import Model
-internal import PeerCalls
+import PeerCalls
 import Platform
 import ReplicaControl
 import Synchronization
@@ -74,9 +74,8 @@ struct LeaderSite: SiteResources {
     }
 
     func skipVolumeIDs() async throws(StepError) {
-        let (largest, count) = (
-            usedIDs.volume, VolumeID.random(in: core.configuration.unknownVolumeIDs)
-        )
+        let largest = usedIDs.volume
+        let count = VolumeID.random(in: core.configuration.unknownVolumeIDs)
         try await raise(to: UsedIDs(volume: largest + min(count, .max - largest)))
     }
 
@@ -94,7 +93,8 @@ struct LeaderSite: SiteResources {
         }
         var plan = GrowthPlan(
             layout: core.shared.withLock { $0.topology.uploadLayout(for: request) }, volumes: 1)
-        (plan.layout.ttl, plan.id) = (entry.ttl, entry.volume)
+        plan.layout.ttl = entry.ttl
+        plan.id = entry.volume
         if let place = try? await reception().place(for: entry.volume),
             !place.avoided.isEmpty || place.diskType != plan.layout.diskType
         {

@@ -125,7 +125,10 @@ package struct Layout {
     /// Whether ``roomy`` is below half of its peak.
     var isShortOfVolumes: Bool { roomy * 2 < peakVolumesWithRoom }
 
-    mutating func endShortage() { (shortageStart, wasUsedInShortage) = (nil, false) }
+    mutating func endShortage() {
+        shortageStart = nil
+        wasUsedInShortage = false
+    }
 
     /// The ids of the writable volumes, ascending.
     package var writables: [VolumeID] { slots.map(\.volume).sorted() }

@@ -13,7 +13,8 @@ package struct PagedArray<Element>: RandomAccessCollection, MutableCollection {
     package subscript(index: Int) -> Element {
         _read { yield pages[index &>> pageBits][index & mask] }
         _modify {
-            let (page, offset) = (index &>> pageBits, index & mask)
+            let page = index &>> pageBits
+            let offset = index & mask
             yield &pages[page][offset]
         }
     }

@@ -163,9 +163,12 @@ package struct ServerNode: ProtocolPeer {
             areFactsStale || changed || disks != server.disks || hostID != server.hostID
             || level != heartbeat.level || hasObjectStore != server.hasObjectStore
             || !heartbeat.paths.isEmpty && paths != heartbeat.paths
-        (level, silentSeconds) = (heartbeat.level, 0)
+        level = heartbeat.level
+        silentSeconds = 0
         directories = server.directories
-        (disks, hostID, hasObjectStore) = (server.disks, server.hostID, server.hasObjectStore)
+        disks = server.disks
+        hostID = server.hostID
+        hasObjectStore = server.hasObjectStore
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.problems { problems = reported }
@@ -174,7 +177,8 @@ package struct ServerNode: ProtocolPeer {
         savedRecords = heartbeat.savedRecords ?? savedRecords
         clock = heartbeat.clock ?? clock
         if let reported = heartbeat.peerFailures, reported != peerFailures {
-            (peerFailures, areFactsStale) = (reported, true)
+            peerFailures = reported
+            areFactsStale = true
         }
         if let flag = heartbeat.isInMaintenance { isInMaintenance = flag }
         if let ids = heartbeat.closed { closed = ids.intersection(directories) }
@@ -189,7 +193,8 @@ package struct ServerNode: ProtocolPeer {
                 || heartbeat.rooms.contains {
                     $1.isNearlyFull != (rooms[$0]?.isNearlyFull ?? false)
                 }
-            (directorySlots, rooms) = (heartbeat.directorySlots, heartbeat.rooms)
+            directorySlots = heartbeat.directorySlots
+            rooms = heartbeat.rooms
         }
         if !heartbeat.diskSpace.isEmpty {
             diskSpace = Dictionary(
@@ -273,9 +278,8 @@ package struct ServerNode: ProtocolPeer {
             guard let id, let room = rooms[number], let slots = directorySlots[number],
                 LayoutKey.canonical(slots.diskType) == diskType
             else { return nil }
-            let (replicas, shards) = (
-                directoryUsage[number] ?? (0, 0), shards.usage { $0 == number }
-            )
+            let replicas = directoryUsage[number] ?? (0, 0)
+            let shards = shards.usage { $0 == number }
             return DiskRoom(
                 id, room, freeSlots: max(0, slots.maxVolumes) - replicas.slots - shards.slots,
                 usedBytes: replicas.bytes &+ shards.bytes)

@@ -25,11 +25,17 @@ package struct ServerReplicas {
         let compactRevision: UInt16
 
         init(_ replica: ReportedReplica, _ profile: Profile) {
-            let (info, status) = (replica.info, replica.status)
-            (self.profile, history) = (profile, status?.history ?? ReplicaHistory())
-            (id, collection, diskID) = (info.id, info.collection, info.diskID)
-            (size, deletedByteCount) = (info.size, info.deletedByteCount)
-            (compactRevision, openID) = (info.compactRevision, status?.openID ?? 0)
+            let info = replica.info
+            let status = replica.status
+            self.profile = profile
+            history = status?.history ?? ReplicaHistory()
+            id = info.id
+            collection = info.collection
+            diskID = info.diskID
+            size = info.size
+            deletedByteCount = info.deletedByteCount
+            compactRevision = info.compactRevision
+            openID = status?.openID ?? 0
             fileCount = UInt32(truncatingIfNeeded: info.fileCount)
             deleteCount = UInt32(truncatingIfNeeded: info.deleteCount)
             modifiedAtSecond = UInt32(truncatingIfNeeded: info.modifiedAtSecond)
@@ -39,10 +45,11 @@ package struct ServerReplicas {
 
         var replica: ReportedReplica {
             var replica = profile.replica
-            (replica.info.id, replica.info.collection, replica.info.diskID) = (
-                id, collection, diskID
-            )
-            (replica.info.size, replica.info.deletedByteCount) = (size, deletedByteCount)
+            replica.info.id = id
+            replica.info.collection = collection
+            replica.info.diskID = diskID
+            replica.info.size = size
+            replica.info.deletedByteCount = deletedByteCount
             replica.info.compactRevision = compactRevision
             replica.info.fileCount |= UInt64(fileCount)
             replica.info.deleteCount |= UInt64(deleteCount)

@@ -14,22 +14,31 @@ package struct ShardIndex {
         let isDamaged, isScrubOverdue: Bool
 
         init(_ status: ShardStatus, on server: ServerKey) {
-            (self.server, collection, encoding) = (server, status.collection, status.id.encoding)
-            (size, nonce) = (status.size, status.nonce)
-            (checksum, diskID) = (status.checksum, status.diskID)
+            self.server = server
+            collection = status.collection
+            encoding = status.id.encoding
+            size = status.size
+            nonce = status.nonce
+            checksum = status.checksum
+            diskID = status.diskID
             number = UInt8(clamping: status.id.number)
             data = UInt8(status.ratio?.data ?? 0)
             parity = UInt8(status.ratio?.parity ?? 0)
-            (isDamaged, isScrubOverdue) = (status.isDamaged, status.isScrubOverdue)
+            isDamaged = status.isDamaged
+            isScrubOverdue = status.isScrubOverdue
         }
 
         func status(_ volume: VolumeID) -> ShardStatus {
             var status = ShardStatus(
                 ShardID(volume: volume, encoding: encoding, number: Int(number)))
-            (status.collection, status.size, status.nonce) = (collection, size, nonce)
-            (status.checksum, status.diskID) = (checksum, diskID)
+            status.collection = collection
+            status.size = size
+            status.nonce = nonce
+            status.checksum = checksum
+            status.diskID = diskID
             status.ratio = ShardRatio(data: Int(data), parity: Int(parity))
-            (status.isDamaged, status.isScrubOverdue) = (isDamaged, isScrubOverdue)
+            status.isDamaged = isDamaged
+            status.isScrubOverdue = isScrubOverdue
             return status
         }
     }
@@ -50,7 +59,8 @@ package struct ShardIndex {
     mutating func apply(_ update: ShardUpdate, on server: ServerKey, _ totals: inout ShardTotals)
         -> Bool
     {
-        let (id, all) = (update.volume, rows[update.volume] ?? [])
+        let id = update.volume
+        let all = rows[update.volume] ?? []
         var old: [ShardID: ShardStatus] = [:]
         for row in all where row.server == server {
             let status = row.status(id)
@@ -97,7 +107,8 @@ package struct ShardTotals {
     ///
     /// The slots of each directory are rounded up, as its server does.
     func usage(where isWanted: (_ diskID: UInt32) -> Bool) -> (slots: Int, bytes: UInt64) {
-        var (slots, bytes) = (0, UInt64(0))
+        var slots = 0
+        var bytes = UInt64(0)
         for (disk, sum) in directories where isWanted(disk) {
             slots += (sum.parts + ShardTotals.slotParts - 1) / ShardTotals.slotParts
             bytes &+= sum.bytes

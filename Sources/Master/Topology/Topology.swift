@@ -97,12 +97,14 @@ package struct Topology {
     /// Server keys are never reused, so a stale key cannot resolve to another server.
     mutating func reset(to state: MasterState) {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
-        (empty.nextServerKey, empty.now) = (nextServerKey, now)
+        empty.nextServerKey = nextServerKey
+        empty.now = now
         previousLocations.begin(now: .now)
         for change in changes.take() { announcedLocations.take(change) }
         previousLocations.replace(servers.values.map(\.url), with: announcedLocations)
         empty.previousLocations = previousLocations
-        (empty.catalog, empty.legacyMembership) = (state.catalog, state.legacyMembership)
+        empty.catalog = state.catalog
+        empty.legacyMembership = state.legacyMembership
         self = empty
     }
 
@@ -167,7 +169,8 @@ package struct Topology {
     private mutating func takeReplicas(
         _ heartbeat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
     ) {
-        let (key, count) = (servers.values[position].key, servers.values[position].volumes.count)
+        let key = servers.values[position].key
+        let count = servers.values[position].volumes.count
         var changed = servers.values[position].take(
             heartbeat, isFirst: isFirst, isCatalogEnabled: catalog.isEnabled)
         replicaCount += servers.values[position].volumes.count - count
@@ -189,7 +192,8 @@ package struct Topology {
     private mutating func takeShards(_ heartbeat: Heartbeat, at position: Int) -> [VolumeID] {
         // The middle parts of a split heartbeat have already applied the full list.
         if case .last = heartbeat.part { return [] }
-        let (key, count) = (servers.values[position].key, servers.values[position].shards.count)
+        let key = servers.values[position].key
+        let count = servers.values[position].shards.count
         var changed: [VolumeID] = []
         for update in heartbeat.shardUpdates(after: servers.values[position].shards.volumes)
         where shardIndex.apply(update, on: key, &servers.values[position].shards) {
@@ -292,7 +296,8 @@ package struct Topology {
         if let key = serverKeys[identity.id] {
             withServer(key) { server in
                 if server.link.connection != link.connection {
-                    (server.avoidedUntil, server.sentAuthority) = (nil, nil)
+                    server.avoidedUntil = nil
+                    server.sentAuthority = nil
                 }
                 server.link = link
             }

@@ -131,8 +131,10 @@ extension Topology {
     mutating func setUnconvertedShards(of key: ServerKey, from old: ShardPlace, to new: ShardPlace)
     {
         if old.volumes == new.volumes, old.server == new.server { return }
-        let (before, after) = (Set(old.volumes.keys), Set(new.volumes.keys))
-        let (gone, come) = (before.subtracting(after), after.subtracting(before))
+        let before = Set(old.volumes.keys)
+        let after = Set(new.volumes.keys)
+        let gone = before.subtracting(after)
+        let come = after.subtracting(before)
         for id in gone {
             unconvertedServers[id]?.remove(key)
             if unconvertedServers[id]?.isEmpty == true { unconvertedServers[id] = nil }

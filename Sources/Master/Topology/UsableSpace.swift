@@ -9,7 +9,8 @@ package struct UsableSpace {
     package let bytes: UInt64
 
     package init(_ key: LayoutKey, in topology: Topology) {
-        (replication, diskType) = (key.replication, key.diskType)
+        replication = key.replication
+        diskType = key.diskType
         let rooms = topology.servers.values.compactMap { server -> Spread.Room? in
             let capacity = server.capacity(key.diskType)
             guard let facts = server.facts, !server.isSilent, !capacity.isClosed else { return nil }

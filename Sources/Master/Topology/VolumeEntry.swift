@@ -58,7 +58,8 @@ extension Topology {
             let isAway = set.map { $0.isLive && $0.missing.contains { $0.server == nil } } ?? false
             if !isAway { layouts[old.layout].lowerGrowthTarget() }
             layouts.remove(id, from: old.layout)
-            (volumes[id], encodedVolumes[id]) = (nil, nil)
+            volumes[id] = nil
+            encodedVolumes[id] = nil
             return announce(id, from: old.lookup, to: ServerList())
         }
         var key = LayoutKey(first.info)

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Finds the ``FileAges`` of a volume whose index comes from SeaweedFS or an earlier release.
 ///
@@ -22,7 +22,8 @@ struct AgeCensus {
     ///
     /// Blocks, and obeys the rate limit of maintenance. Several threads may run it at once.
     func run(until deadline: ContinuousClock.Instant? = nil) throws(NeedleError) {
-        var (pacer, steps) = (volume.makePacer(), 0)
+        var pacer = volume.makePacer()
+        var steps = 0
         while let first = volume.firstUncountedKey, deadline.map({ .now < $0 }) ?? true {
             try volume.pace(&pacer, try count(from: first))
             steps += 1
@@ -38,7 +39,8 @@ struct AgeCensus {
     /// Counts one page of files, and returns about how many bytes it has read.
     private func count(from first: NeedleKey) throws(NeedleError) -> UInt64 {
         let (generation, page) = try page(from: first)
-        var (dates, bytes) = ([UInt64: Dates](), UInt64(0))
+        var dates = [UInt64: Dates]()
+        var bytes = UInt64(0)
         try RecordRuns.forEach(page.filter { !$0.entry.isDeleted }[...], in: generation.data) {
             file, record in
             dates[file.entry.offset] = generation.data.dates(

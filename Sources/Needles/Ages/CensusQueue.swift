@@ -1,7 +1,7 @@
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// Runs the ``AgeCensus`` for the volumes of one directory that need it, one volume at a time.
 final class CensusQueue: Sendable {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// The number and size of a volume's files that have a TTL, by the time at which they expire.
 ///
@@ -92,8 +92,10 @@ struct ExpiryTable: Equatable {
 
     /// Returns the index of the bucket for a lifetime, or the index at which it belongs.
     private func place(of lifetime: Lifetime) -> (index: Int, exists: Bool) {
-        let (scale, second) = (Scale(lifetime), lifetime.lastSecond)
-        var (low, high) = (0, buckets.count)
+        let scale = Scale(lifetime)
+        let second = lifetime.lastSecond
+        var low = 0
+        var high = buckets.count
         while low < high {
             let middle = (low + high) / 2
             if (buckets[middle].scale, buckets[middle].last) < (scale, second) {
@@ -113,7 +115,8 @@ struct ExpiryTable: Equatable {
         let later = buckets[(start + 1)...].prefix { $0.scale == scale && $0.last < now }
         guard let last = later.last?.last else { return }
         let sum = later.reduce(into: buckets[start]) { sum, bucket in
-            (sum.files, sum.bytes) = (sum.files + bucket.files, sum.bytes + bucket.bytes)
+            sum.files += bucket.files
+            sum.bytes += bucket.bytes
         }
         buckets.replaceSubrange(start..<later.endIndex, with: [sum])
         buckets[start].last = last

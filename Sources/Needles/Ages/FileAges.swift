@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// What a volume knows about the age of its files: when the first came, and when each expires.
 ///
@@ -72,7 +72,9 @@ struct FileAges: Equatable {
                 as: (UInt64, UInt64, UInt64, UInt8).self), flags <= 1,
             let expiring = ExpiryTable(reading: &body)
         else { return nil }
-        (firstWrite, formerSize, self.expiring) = (first, size, expiring)
+        firstWrite = first
+        formerSize = size
+        self.expiring = expiring
         firstUncountedKey = flags == 1 ? key : nil
     }
 

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 
 /// When a file with a TTL expires.
 struct Lifetime: Equatable {
@@ -17,7 +17,9 @@ struct Lifetime: Equatable {
                 ttl: ttl, lastModified: lastModified,
                 fromLastModified: flags.contains(.expiresFromLastModified), appendedAt: appendedAt)
         else { return nil }
-        (self.lastSecond, seconds, isExact) = (lastSecond, ttl.seconds, true)
+        self.lastSecond = lastSecond
+        seconds = ttl.seconds
+        isExact = true
     }
 
     /// Reads the lifetime from the bytes of a record's fields.
@@ -48,12 +50,15 @@ struct Lifetime: Equatable {
 
     init?(_ needle: StoredNeedle) {
         guard let lastSecond = needle.lastSecond else { return nil }
-        (self.lastSecond, seconds, isExact) = (lastSecond, needle.ttl.seconds, true)
+        self.lastSecond = lastSecond
+        seconds = needle.ttl.seconds
+        isExact = true
     }
 
     init?(_ row: BaseRow) {
         guard row.expiry > 0 else { return nil }
-        (lastSecond, isExact) = (row.expiry, false)
+        lastSecond = row.expiry
+        isExact = false
         seconds = row.expiry - min(row.expiry, row.summary.appendTime / 1_000_000_000)
     }
 }

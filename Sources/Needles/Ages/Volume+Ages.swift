@@ -1,5 +1,5 @@
 package import Platform
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// How long ``mayHaveExpiredFiles()`` goes on with an unfinished census.
@@ -34,7 +34,8 @@ extension Volume {
 
     /// Returns the number and size of the records that a compaction would drop.
     func garbage(in state: borrowing State) -> (records: UInt64, bytes: UInt64) {
-        let (records, bytes) = (state.counts.deletes, state.counts.deletedBytes)
+        let records = state.counts.deletes
+        let bytes = state.counts.deletedBytes
         guard !state.counts.ages.expiring.isEmpty else { return (records, bytes) }
         let expired = state.counts.ages.expiring.expired(at: environment.trustedTime)
         // The limits matter only if a damaged record could not be taken out of the table.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import FoundationEssentials
+import Bytes
+import FoundationEssentials
 
 /// Reads JSON value by value, in constant memory.
 ///

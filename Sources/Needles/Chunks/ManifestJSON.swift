@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Synchronization
+import Bytes
+import Synchronization
 
 /// The fields of a chunk manifest as it is stored; any may be missing.
 struct ManifestJSON {

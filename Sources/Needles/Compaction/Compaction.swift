@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// The state of a running compaction.
 final class CompactionProgress: @unchecked Sendable {
@@ -133,7 +133,8 @@ struct CompactionCopier {
             }
             if needle.isDisposable(at: trustedTime) { return try drop(key, entry) }
             if needle.isExpired(at: now) { keptExpiredFiles += 1 }
-            (time, lifetime) = (needle.appendedAtNanoseconds, Lifetime(needle))
+            time = needle.appendedAtNanoseconds
+            lifetime = Lifetime(needle)
             if needle.hasZeroedCookie { try noteDamage(key, entry, MetaCRCFault.text) }
         } catch {
             // Keep damaged bytes, because dropping them would rule out any recovery.
@@ -149,7 +150,8 @@ struct CompactionCopier {
                 try flush()
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
-                (end, flushedEnd) = (record.end, record.end)
+                end = record.end
+                flushedEnd = record.end
                 return try builder.apply(record, summary: entry.summary ?? summaries(key))
             }
             time = frame.appendedAt
@@ -174,7 +176,8 @@ struct CompactionCopier {
     /// Unless the row is the file's last version, an expired record goes first. Otherwise an
     /// undelete would restore an older version.
     mutating func delete(_ row: BaseRow, at time: UInt64, isLastVersion: Bool) throws(NeedleError) {
-        let (key, cookie) = (row.key, row.header.cookie)
+        let key = row.key
+        let cookie = row.header.cookie
         var written = Self.expiredTime
         if row.isDamaged {
             // The row's cookie may be wrong, and an envelope can be overwritten with any cookie.
@@ -232,7 +235,8 @@ struct CompactionCopier {
         try flush()
         let garbage = builder.counts.deletedBytes
         end = try builder.appendTerminator(at: end, time: time, from: builder.counts.maxKey)
-        (flushedEnd, builder.counts.deletedBytes) = (end, garbage)
+        flushedEnd = end
+        builder.counts.deletedBytes = garbage
     }
 
     /// Notes that the record which is copied next is damaged.
@@ -256,7 +260,8 @@ struct CompactionCopier {
     /// - Returns: `false` if it is another kind of record.
     mutating func copyLost(_ frame: RecordFrame, at offset: UInt64) throws(NeedleError) -> Bool {
         guard try source.lostFingerprint(in: frame) != nil else { return false }
-        let (key, entry) = (frame.header.id, IndexEntry(offset: offset, size: frame.header.size))
+        let key = frame.header.id
+        let entry = IndexEntry(offset: offset, size: frame.header.size)
         expired?.remove(key)
         try noteDamage(key, entry, Recovery.DamagedFile.lost)
         try append(key, entry, time: frame.appendedAt)
@@ -275,7 +280,8 @@ struct CompactionCopier {
     private mutating func appendTerminator(now: UInt64, from key: NeedleKey) throws(NeedleError) {
         try flush()
         end = try builder.appendTerminator(at: end, time: now * 1_000_000_000, from: key)
-        (flushedEnd, endsDamaged) = (end, false)
+        flushedEnd = end
+        endsDamaged = false
     }
 
     /// Copies a record that was appended while the compaction ran.
@@ -299,7 +305,9 @@ struct CompactionCopier {
         _ key: NeedleKey, _ entry: IndexEntry, bytes: ByteBuffer? = nil, time: UInt64,
         lifetime: Lifetime? = nil, isDelete: Bool = false
     ) throws(NeedleError) {
-        let (offset, size, length) = (entry.offset, entry.size, source.length(size: entry.size))
+        let offset = entry.offset
+        let size = entry.size
+        let length = source.length(size: entry.size)
         let place = end
         if length > UInt64(CompactionCopier.gatheredBytes) {
             try writeBuffer()

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Compacts one volume while it serves requests.
 ///

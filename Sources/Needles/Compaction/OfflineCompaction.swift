@@ -1,6 +1,6 @@
 public import Log
 public import Model
-internal import Platform
+import Platform
 
 /// Compacts one volume of a directory that no server uses.
 public enum OfflineCompaction {

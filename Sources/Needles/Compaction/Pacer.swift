@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Glibc
+import Platform
+import Synchronization
 
 /// The I/O rate limit shared by a server's compactions, volume transfers and verification.
 ///
@@ -54,7 +54,8 @@ public final class MaintenanceBudget: Sendable {
         return state.withLock { state in
             if state.looked.map({ now - $0 >= MaintenanceBudget.look }) ?? true {
                 state.isBusy = state.looked != nil && count != state.requests
-                (state.requests, state.looked) = (count, now)
+                state.requests = count
+                state.looked = now
             }
             guard bytesPerSecond > 0 else {
                 return state.isBusy ? now + min(time, MaintenanceBudget.longestBreak) : now

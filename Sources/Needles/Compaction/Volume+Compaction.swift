@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// Copies the live needles to a new data file, after reserving space for it.

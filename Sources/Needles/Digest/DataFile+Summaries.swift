@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 
 extension DataFile {
     /// The result of reading a record to compute its summary: its fingerprint (hash) and append

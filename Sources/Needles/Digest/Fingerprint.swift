@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// Folds words into 64 bits with the SplitMix64 step.
 ///

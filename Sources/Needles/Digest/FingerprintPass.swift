@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
-internal import Model
-internal import Synchronization
+import Bytes
+import Log
+import Model
+import Synchronization
 
 extension Volume {
     /// Computes the missing fingerprints (per-file hashes), so that their sum, ``digest``, becomes

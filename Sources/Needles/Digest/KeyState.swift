@@ -131,7 +131,8 @@ struct DigestTally: Equatable {
     mutating func advance(over entries: [KeyedEntry], areLast: Bool) {
         for (key, entry) in entries {
             guard let next = digest.replacing(key, nil, with: entry) else { return }
-            (digest, countedThrough) = (next, key)
+            digest = next
+            countedThrough = key
         }
         if areLast { countedThrough = .max }
     }

@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// The original times of the changes that one open volume has copied from other replicas.
 ///

@@ -1,7 +1,7 @@
-internal import LMDB
-internal import Log
+import LMDB
+import Log
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// The digest of the live files in one section of a volume's keys; see ``SectionRows``.
 package struct SectionDigest: Sendable, Equatable {
@@ -75,7 +75,9 @@ extension NeedleIndex {
         }
         guard isNeeded else { return }
         var sections: [SectionDigest] = []
-        var (first, digest, pages) = (NeedleKey.min, Digest(), KeyPages())
+        var first = NeedleKey.min
+        var digest = Digest()
+        var pages = KeyPages()
         while let page = try pages.next(summarizedPage) {
             if isOver() { return }
             for (key, entry) in page {
@@ -84,7 +86,8 @@ extension NeedleIndex {
                     continue
                 }
                 sections.append(SectionDigest(keys: first...key, digest: digest))
-                (first, digest) = (key + 1, Digest())
+                first = key + 1
+                digest = Digest()
             }
         }
         sections.append(SectionDigest(keys: first...NeedleKey.max, digest: digest))

@@ -1,6 +1,6 @@
-internal import Log
+import Log
 package import Model
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// The wrapping sum of the live files' fingerprints (hashes of content and metadata), and their

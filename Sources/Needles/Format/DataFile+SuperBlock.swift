@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Validates the superblock, which has no checksum, against the records and the index.
 extension DataFile {
@@ -26,7 +26,8 @@ extension DataFile {
             }
         }
         var usual = superBlock
-        (usual.version, usual.extraLength) = (SuperBlock.currentVersion, 0)
+        usual.version = SuperBlock.currentVersion
+        usual.extraLength = 0
         guard usual != superBlock, try reading(as: usual).beginsWithRecords(length: length) else {
             return
         }

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Glibc
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Glibc
+import Model
+import Platform
+import Synchronization
 
 /// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
@@ -189,9 +189,8 @@ final class DataFile: Sendable {
         _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool, through window: BaseWindow? = nil,
         for owner: Volume?
     ) throws(NeedleError) -> StoredNeedle? {
-        let (earlier, record) = (
-            verifiedBody(at: entry.offset), entry.offset..<entry.offset + length(size: entry.size)
-        )
+        let earlier = verifiedBody(at: entry.offset)
+        let record = entry.offset..<entry.offset + length(size: entry.size)
         if earlier == nil, record.count <= BaseWindow.capacity { window?.expect([record]) }
         func read(_ offset: UInt64, _ count: Int) throws(NeedleError) -> ByteBuffer? {
             if let window {

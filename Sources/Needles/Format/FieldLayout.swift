@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The optional fields of a version 2 or 3 record, with the places of those that hold text.
 ///

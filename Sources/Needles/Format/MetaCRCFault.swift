@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// A mismatch between a record's four-byte metadata CRC and the checksum of the bytes that it
 /// covers.

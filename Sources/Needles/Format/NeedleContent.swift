@@ -1,6 +1,6 @@
 public import Bytes
 public import Model
-internal import Platform
+import Platform
 
 /// The data and metadata to store under a file id.
 public struct NeedleContent: Sendable {

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// The size in bytes of an offset in an entry of SeaweedFS's `.idx` file.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 package import Platform
 
 /// The optional fields of a version 2 or 3 record, as slices of the decoded buffer.
@@ -20,15 +20,20 @@ struct RecordFields {
         if needle.isCompressed { flags.insert(.compressed) }
         if needle.isChunkManifest { flags.insert(.chunkManifest) }
         if needle.expiresFromLastModified { flags.insert(.expiresFromLastModified) }
-        (name, mime, pairs) = (needle.name, needle.mime, needle.pairs)
-        (lastModified, ttl) = (needle.lastModified, needle.ttl)
+        name = needle.name
+        mime = needle.mime
+        pairs = needle.pairs
+        lastModified = needle.lastModified
+        ttl = needle.ttl
     }
 
     /// Reads the fields in `buffer`, or returns `nil` if one is truncated; see ``FieldLayout``.
     @inline(__always)
     init?(_ buffer: borrowing ByteBuffer) {
         guard let layout = FieldLayout(buffer.readableBytesSpan) else { return nil }
-        (flags, lastModified, ttl) = (layout.flags, layout.lastModified, layout.ttl)
+        flags = layout.flags
+        lastModified = layout.lastModified
+        ttl = layout.ttl
         length = layout.length
         name = buffer.slice(layout.name)
         mime = buffer.slice(layout.mime)

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 extension Record {
     /// Appends the record of a needle to `buffer`, in format `version`.
@@ -100,7 +100,9 @@ extension Record {
         var flags = Flags.lastModified
         if content.isCompressed { flags.insert(.compressed) }
         if content.isChunkManifest { flags.insert(.chunkManifest) }
-        let (name, mime, pairs) = (content.storedName, content.storedMime, content.storedPairs)
+        let name = content.storedName
+        let mime = content.storedMime
+        let pairs = content.storedPairs
         let verbatim = content.verbatim?.fields
         let ttl = content.ttl.isNone ? volumeTTL : content.ttl
         if name != nil || verbatim?.name != nil { flags.insert(.name) }

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 extension Record {
     /// The ASCII text "LOST", which begins and ends the data of a lost file's ``Envelope``.

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// The fixed part that starts every record (`docs/reference/format.md`, records).
 struct RecordHeader: Equatable {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// The header, fields and footer of a record, read without its possibly corrupt data.
 struct RecordFrame {
@@ -37,7 +37,9 @@ struct Envelope {
         var head = ByteBuffer()
         head.writeMultipleIntegers(cookie, key, header.size)
         if version >= 2 { head.writeInteger(dataLength) }
-        (self.header, self.head, self.version) = (header, head, version)
+        self.header = header
+        self.head = head
+        self.version = version
     }
 
     /// Returns the bytes after the data.
@@ -128,7 +130,8 @@ extension DataFile {
         let envelope = Envelope(
             key: key, cookie: try source.header(at: entry.offset)?.cookie ?? 0,
             dataLength: UInt32(dataLength), version: version)
-        let (header, head) = (envelope.header, envelope.head)
+        let header = envelope.header
+        let head = envelope.head
         let start = offset + UInt64(head.readableBytes)
         try disk { () throws(DiskError) in
             try file.write(head.readableBytesSpan, at: offset)

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Platform
-internal import Synchronization
+import Bytes
+import Platform
+import Synchronization
 
 /// A replica's persistent membership state, stored in `<volume>.replica`.
 ///
@@ -52,7 +52,8 @@ package struct ReplicaFile: Sendable, Equatable {
             let (magic, directory, epoch, storedAppend, flags) = buffer.readMultipleIntegers(
                 as: (UInt32, UInt64, UInt64, UInt64, UInt8).self), magic == ReplicaFile.magic
         else { return }
-        (self.directory, wasActive) = (directory, flags & 1 != 0)
+        self.directory = directory
+        wasActive = flags & 1 != 0
         hasUsedEpochs = flags & 4 != 0
         if flags & 2 != 0 {
             goal = buffer.getInteger(at: ReplicaFile.length - 2, as: UInt16.self) ?? 0
@@ -160,7 +161,8 @@ extension Volume {
     private func write(_ new: ReplicaFile, over old: ReplicaFile?, isDurable: Bool)
         throws(DiskError)
     {
-        let (bytes, disk) = (new.bytes(lastAppend: lastAppend), environment.disk)
+        let bytes = new.bytes(lastAppend: lastAppend)
+        let disk = environment.disk
         let exists = disk.exists(paths.replica)
         if isDurable, !exists {
             return try disk.replaceFile(paths.replica, in: paths.directory, with: bytes)

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The first bytes of a data file (`docs/reference/format.md`, superblock): version, replica
 /// placement, time to live, compaction revision, and the length of an extra section that is

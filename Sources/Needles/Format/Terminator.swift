@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A delete without effect, which keeps damage from being the last thing in a data file.
 ///

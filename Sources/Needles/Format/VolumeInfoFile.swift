@@ -1,6 +1,6 @@
-internal import FoundationEssentials
-internal import Model
-internal import Platform
+import FoundationEssentials
+import Model
+import Platform
 
 /// SeaweedFS's `.vif` file: volume settings in JSON, next to the data file.
 ///

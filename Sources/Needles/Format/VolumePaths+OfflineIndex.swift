@@ -1,6 +1,6 @@
-internal import LMDB
-internal import Model
-internal import Platform
+import LMDB
+import Model
+import Platform
 
 extension VolumePaths {
     /// Moves an index that `weed compact` left in the data directory into the index directory.
@@ -12,7 +12,8 @@ extension VolumePaths {
     func adoptIndexBesideData(on disk: any Disk) throws(NeedleError) {
         guard indexDirectory != directory else { return }
         let beside = VolumePaths(directory: directory, indexDirectory: directory, name: name)
-        let (found, stale) = (beside.indexGenerations(), indexGenerations())
+        let found = beside.indexGenerations()
+        let stale = indexGenerations()
         guard !found.isEmpty else { return }
         let file = try Needles.disk { () throws(DiskError) in try disk.open(self.data, .read) }
         let data = try DataFile.open(file, of: name, bases: nil)

@@ -1,6 +1,6 @@
-internal import Glibc
+import Glibc
 package import Model
-internal import Platform
+import Platform
 
 /// The paths of a volume's files.
 ///

@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 extension DataFile {
     /// The replica's own file, which lacks the base if the replica is thin.

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Decides whether a data directory has failed, which means that nothing in it can be read.
 ///
@@ -44,7 +44,8 @@ final class DirectoryHealth: Sendable {
             own.contradictions =
                 probe.run(round: own.seconds) == .readable ? own.contradictions + 1 : 0
             guard own.contradictions == Self.probesToRecover else { return nil }
-            (own.failedProbe, own.contradictions) = (nil, 0)
+            own.failedProbe = nil
+            own.contradictions = 0
             return .recovered
         }
         guard
@@ -55,7 +56,8 @@ final class DirectoryHealth: Sendable {
             guard case .unreadable(let error) = probe.run(round: own.seconds) else { continue }
             own.contradictions += 1
             guard own.contradictions == Self.probesToFail else { return nil }
-            (own.failedProbe, own.contradictions) = (probe, 0)
+            own.failedProbe = probe
+            own.contradictions = 0
             return .failed(error)
         }
         own.contradictions = 0

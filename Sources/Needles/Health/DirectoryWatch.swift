@@ -1,7 +1,7 @@
-internal import Log
+import Log
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A part of a server that keeps files of its own in the store's directories, such as shards.
 package protocol DirectoryTenant: Sendable {
@@ -27,8 +27,12 @@ struct DirectoryWatch: Sendable {
     /// Returns `nil` for a store that does not monitor its disks.
     init?(_ number: Int, of store: VolumeStore) {
         guard let monitor = store.monitors[number] else { return nil }
-        (self.number, table, space, health) = (number, store.table, store.space, monitor.health)
-        (configuration, environment) = (store.configuration, store.environment(number))
+        self.number = number
+        table = store.table
+        space = store.space
+        health = monitor.health
+        configuration = store.configuration
+        environment = store.environment(number)
         identity = try? environment.disk.open(monitor.path + "/vol_dir.uuid", .read)
     }
 

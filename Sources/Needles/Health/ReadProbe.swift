@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 package import Platform
 
 /// Finds out whether a disk can be read, from a few sectors of its files and past the page cache.
@@ -34,7 +34,8 @@ package struct ReadProbe: Sendable {
 
     /// Reads until a sector succeeds; `round` varies the sectors, which a drive may have cached.
     func run(round: UInt64 = 0) -> Verdict {
-        var (errors, small) = ([DiskError](), [any DiskFile]())
+        var errors = [DiskError]()
+        var small = [any DiskFile]()
         for sample in samples {
             do throws(DiskError) {
                 let file = try sample.file()
@@ -56,7 +57,8 @@ package struct ReadProbe: Sendable {
         _ file: any DiskFile, _ sectors: UInt64, _ round: UInt64, _ errors: inout [DiskError]
     ) -> Bool {
         let view = UncachedFile(file, end: .max, pacer: Pacer(nil)) { false }
-        let (count, first) = (min(sectors, Self.places), (round &* 0x9e37_79b1) % sectors)
+        let count = min(sectors, Self.places)
+        let first = (round &* 0x9e37_79b1) % sectors
         var bytes = ByteBuffer()
         for place in 0..<count {
             let number = (first + place * sectors / count) % sectors

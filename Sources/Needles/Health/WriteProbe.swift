@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Glibc
+import Platform
+import Synchronization
 
 /// Decides whether a directory still takes writes.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// Describes which data file an index belongs to and how much of it the index covers.
 ///

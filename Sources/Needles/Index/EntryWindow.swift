@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Reads index entries a page at a time for a pass whose keys mostly ascend.
 ///
@@ -24,14 +24,18 @@ struct EntryWindow {
         let limit = min(max(2 * hits, Self.sizes.lowerBound), Self.sizes.upperBound)
         // The caller's own lookup deals with a damaged index.
         entries = (try? index.summarizedPage(key...NeedleKey.max, limit: limit)) ?? []
-        (next, hits, misses) = (0, 0, 1)
+        next = 0
+        hits = 0
+        misses = 1
         return find(key)
     }
 
     private mutating func find(_ key: NeedleKey) -> IndexEntry? {
         let isNext = next < entries.count && entries[next].key == key
         guard let place = isNext ? next : entries.place(of: key) else { return nil }
-        (next, hits, misses) = (place + 1, hits + 1, 0)
+        next = place + 1
+        hits += 1
+        misses = 0
         return entries[place].entry
     }
 }
@@ -49,7 +53,8 @@ struct ScanLookup {
             ($0.generation, $0.watermark, $0.recent[key] == nil && $0.flushing?[key] == nil)
         }
         if source?.generation !== generation || source?.watermark != watermark {
-            (window, source) = (EntryWindow(), (generation, watermark))
+            window = EntryWindow()
+            source = (generation, watermark)
         }
         if isIndexed, let entry = window.entry(key, in: generation.index) {
             return (generation, entry)

@@ -1,5 +1,5 @@
-internal import LMDB
-internal import Model
+import LMDB
+import Model
 
 /// Stores entries in one transaction, together with everything that the index derives from them.
 struct EntryWriter {

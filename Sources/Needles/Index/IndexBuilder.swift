@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 
 /// Builds an index and its counters from records that are applied in data file order.
 struct IndexBuilder {
@@ -62,7 +62,8 @@ struct IndexBuilder {
     mutating func apply(
         _ record: ScannedRecord, summary: RecordSummary? = nil
     ) throws(NeedleError) {
-        let (key, isDelete) = (record.header.id, record.isDelete)
+        let key = record.header.id
+        let isDelete = record.isDelete
         let old = try entry(key)
         counts.count(
             key: key, old: old, oldLength: old.map { data.length(size: $0.size) } ?? 0,
@@ -80,7 +81,9 @@ struct IndexBuilder {
         new.summary = summary
         if isDelete {
             guard let old else { return }
-            (new.offset, new.size, new.isDeleted) = (old.offset, old.size, true)
+            new.offset = old.offset
+            new.size = old.size
+            new.isDeleted = true
             // A repeated delete keeps the time of the first.
             if old.isDeleted { new.summary = try summarized(key)?.summary }
         }

@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 typealias KeyedEntry = (key: NeedleKey, entry: IndexEntry)
 
@@ -74,7 +74,8 @@ extension [KeyedEntry] {
     /// Returns the position of a key among entries that are sorted by key.
     func place(of key: NeedleKey) -> Int? {
         guard !isEmpty, key >= self[0].key, key <= self[count - 1].key else { return nil }
-        var (low, high) = (0, count - 1)
+        var low = 0
+        var high = count - 1
         while low < high {
             let middle = (low + high) / 2
             if self[middle].key < key { low = middle + 1 } else { high = middle }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Reads all entries of an index in key order, each page in a transaction of its own.
 ///

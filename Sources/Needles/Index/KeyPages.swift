@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The position of a pass that reads all index entries in key order, a page at a time.
 struct KeyPages {

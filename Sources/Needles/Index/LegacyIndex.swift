@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// Reads SeaweedFS's `.idx` file, an append-only list of index entries.
 ///

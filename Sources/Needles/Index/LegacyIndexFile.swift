@@ -1,7 +1,7 @@
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Log
+import Model
+import Platform
+import Synchronization
 
 extension Volume {
     /// Writes an `.idx` and a `.vif` for SeaweedFS, and returns whether an `.idx` now exists.

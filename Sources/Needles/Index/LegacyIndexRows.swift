@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Synchronization
+import Bytes
+import Model
+import Synchronization
 
 /// Generates a volume's index in SeaweedFS's `.idx` format, piece by piece.
 ///

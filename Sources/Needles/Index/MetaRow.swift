@@ -1,5 +1,5 @@
-internal import LMDB
-internal import Model
+import LMDB
+import Model
 
 /// A row of the index's `meta` table whose name is one letter and a needle key.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import LMDB
-internal import Model
-internal import Synchronization
+import Bytes
+import LMDB
+import Model
+import Synchronization
 
 /// Stores each file's summary (fingerprint and append time), the volume's digest and the list of
 /// damaged files.

@@ -1,7 +1,7 @@
-internal import Glibc
-internal import LMDB
-internal import Model
-internal import Synchronization
+import Glibc
+import LMDB
+import Model
+import Synchronization
 
 /// Detects an index that was copied, restored or edited since this server last wrote it.
 ///
@@ -146,5 +146,8 @@ struct FileTime: Equatable, Sendable {
     let seconds: Int
     let nanoseconds: Int
 
-    init(_ time: timespec) { (seconds, nanoseconds) = (time.tv_sec, time.tv_nsec) }
+    init(_ time: timespec) {
+        seconds = time.tv_sec
+        nanoseconds = time.tv_nsec
+    }
 }

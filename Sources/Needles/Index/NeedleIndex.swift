@@ -1,7 +1,7 @@
-internal import Bytes
-internal import LMDB
-internal import Model
-internal import Synchronization
+import Bytes
+import LMDB
+import Model
+import Synchronization
 
 /// The index of one volume: an LMDB file with an entry for every needle below a watermark.
 ///
@@ -126,7 +126,8 @@ final class NeedleIndex: Sendable {
         try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
                 try transaction.withCursor(in: entries) { cursor throws(LMDBError) in
-                    var (first, last) = (NeedleKey.min, NeedleKey.max)
+                    var first = NeedleKey.min
+                    var last = NeedleKey.max
                     if let next = try cursor.seek(atOrAfter: key) {
                         guard let found = try NeedleIndex.verified(next)?.key, found > key
                         else { return nil }

@@ -1,6 +1,6 @@
-internal import LMDB
-internal import Platform
-internal import Synchronization
+import LMDB
+import Platform
+import Synchronization
 
 /// A counted reference to an index file that is open in this process.
 ///

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// An insertion-ordered hash map of the entries that are not in the index yet.
 ///

@@ -1,5 +1,5 @@
-internal import LMDB
-internal import Model
+import LMDB
+import Model
 
 /// Keeps the digests of an index's *sections*: ranges of about 8,192 keys.
 ///
@@ -134,13 +134,15 @@ struct SectionRows {
     {
         guard try SectionRows(index, transaction) != nil else { return nil }
         var sections: [SectionDigest] = []
-        var (next, total) = (NeedleKey?.some(0), Digest())
+        var next = NeedleKey?.some(0)
+        var total = Digest()
         for row in try rows(in: index, transaction) {
             guard let first = next, first <= row.key, let digest = digest(of: row) else {
                 return nil
             }
             sections.append(SectionDigest(keys: first...row.key, digest: digest))
-            (next, total) = (row.key == .max ? nil : row.key + 1, total + digest)
+            next = row.key == .max ? nil : row.key + 1
+            total = total + digest
         }
         if let next { sections.append(SectionDigest(keys: next...NeedleKey.max, digest: Digest())) }
         return try total == index.volumeDigest(transaction) ? sections : nil

@@ -1,5 +1,5 @@
-internal import LMDB
-internal import Model
+import LMDB
+import Model
 
 /// Reads and writes the stored summaries of index entries, fastest in ascending order of keys.
 ///

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Log
+import Model
+import Platform
+import Synchronization
 
 extension Volume {
     /// Queues a checkpoint when enough has been written since the last.

@@ -1,7 +1,7 @@
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Log
+import Model
+import Platform
+import Synchronization
 
 extension Volume {
     /// Builds a new index file from the data file, and switches to it.
@@ -61,7 +61,8 @@ extension Volume {
             state.generation = generation
             state.watermark = watermark
             state.counts.damagedBytes = lost
-            (state.counts.wasRebuiltOverGap, state.counts.gapEnd) = (isIncomplete, gapEnd)
+            state.counts.wasRebuiltOverGap = isIncomplete
+            state.counts.gapEnd = gapEnd
             state.resetTally()
             state.savedDamage = stillDamaged.saved
             state.damage.add(contentsOf: stillDamaged) { [recent = state.recent] key, _ in

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 extension IndexInspector {
     /// The size of offsets in the directory's SeaweedFS `.idx` files, or `nil` if unknown.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 extension IndexInspector {
     /// Checks the index and the data file against each other.
@@ -33,7 +33,8 @@ extension IndexInspector {
     }
 
     private func compare(_ record: ScannedRecord, _ result: inout Verification) {
-        let (key, isDelete) = (record.header.id, record.isDelete)
+        let key = record.header.id
+        let isDelete = record.isDelete
         let found = try? readIndex { () throws(NeedleError) in try index.lookup(key) }
         guard let entry = found else {
             if !isDelete {

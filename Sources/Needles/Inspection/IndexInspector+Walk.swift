@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Merges the index with the records above its watermark, in key order and bounded memory.
 ///

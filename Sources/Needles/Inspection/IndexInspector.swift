@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Glibc
+import Bytes
+import Glibc
 public import Model
-internal import Platform
+import Platform
 
 /// Read-only access to a volume's index, which is safe while a server uses the volume.
 ///
@@ -165,8 +165,11 @@ public struct IndexInspector {
     /// Computes statistics from the whole index and the records above the watermark.
     public func statistics() throws(NeedleError) -> Statistics {
         let tree = try index.statistics()
-        var (entries, deleted, files) = (0, 0, 0)
-        var (live, maxKey) = (UInt64(0), checkpoint.counts.maxKey)
+        var entries = 0
+        var deleted = 0
+        var files = 0
+        var live = UInt64(0)
+        var maxKey = checkpoint.counts.maxKey
         let walk = try walk(keys: 0...NeedleKey.max) { batch throws(NeedleError) in
             entries += batch.count
             for item in batch {

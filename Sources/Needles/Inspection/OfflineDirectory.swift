@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// A lock that keeps servers out of a volume directory until this value is released.
 public struct OfflineDirectory: Sendable {
@@ -24,7 +24,8 @@ public struct OfflineDirectory: Sendable {
             let file = try? PosixDisk().open(path, .read), let descriptor = file.systemDescriptor
         else { return false }
         defer { withExtendedLifetime(file) {} }
-        let (setSignal, setLease): (CInt, CInt) = (10, 1024)
+        let setSignal: CInt = 10
+        let setLease: CInt = 1024
         // A lease break sends SIGIO by default, which would kill the process.
         _ = fcntl(descriptor, setSignal, SIGURG)
         return fcntl(descriptor, setLease, F_RDLCK) != 0 && errno == EAGAIN

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// Allows serving directories on a read-only file system.
 ///
@@ -14,7 +14,8 @@ final class ReadOnlyOverlay: Sendable {
 
     init(_ original: StoreConfiguration) {
         var configuration = original
-        var (directories, temporary) = (Set<Int>(), [String]())
+        var directories = Set<Int>()
+        var temporary = [String]()
         for (number, directory) in original.directories.enumerated() {
             let indexes = directory.indexPath ?? directory.path
             if original.disk.isReadOnly(at: directory.path) { directories.insert(number) }

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Log
+import Glibc
+import Log
 package import Model
 package import Platform
 
@@ -234,7 +234,8 @@ package struct ReadOnlyVolume {
 extension [Range<UInt64>] {
     /// Whether one of these ascending, disjoint ranges contains an offset.
     func containsOffset(_ offset: UInt64) -> Bool {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if self[middle].upperBound <= offset { low = middle + 1 } else { high = middle }

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Platform
 
 /// A private temporary directory that is removed when this object is released.
@@ -28,14 +28,16 @@ package final class ScratchDirectory: Sendable {
 
     package init() throws(NeedleError) {
         ScratchDirectory.sweep
-        var (path, lock) = ("", DirectoryLock?.none)
+        var path = ""
+        var lock = DirectoryLock?.none
         // Retry, because another process's `sweep` can remove the directory before it is locked.
         for _ in 0..<3 where lock == nil || !PosixDisk().exists(path) {
             try? PosixDisk().remove(path)
             path = try ScratchDirectory.make(prefix: ScratchDirectory.prefix)
             lock = try? DirectoryLock(existing: path)
         }
-        (self.path, self.lock) = (path, lock)
+        self.path = path
+        self.lock = lock
         registration = TemporaryFiles.register { [path] in try? PosixDisk().remove(path) }
     }
 

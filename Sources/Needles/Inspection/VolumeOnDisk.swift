@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
+import Platform
 
 /// A volume that an offline command works on.
 package struct VolumeOnDisk {
@@ -9,7 +9,9 @@ package struct VolumeOnDisk {
     package let name: VolumeName
 
     package init(directory: String, indexDirectory: String?, name: VolumeName) {
-        (self.directory, self.indexDirectory, self.name) = (directory, indexDirectory, name)
+        self.directory = directory
+        self.indexDirectory = indexDirectory
+        self.name = name
     }
 
     package var dataPath: String { "\(directory)/\(name).dat" }

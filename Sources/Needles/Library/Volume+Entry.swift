@@ -1,5 +1,5 @@
-internal import Bytes
-internal import FoundationEssentials
+import Bytes
+import FoundationEssentials
 public import Model
 
 extension Volume {

@@ -82,7 +82,8 @@ extension Volume {
             ///
             /// Throws for a damaged value; the next call continues with the following key.
             public mutating func next() async throws(NeedleError) -> Entry? {
-                let (volume, decompressing) = (keys.volume, decompressing)
+                let volume = keys.volume
+                let decompressing = decompressing
                 while let key = try await keys.next() {
                     let entry = try await volume.offloaded { () throws(NeedleError) -> Entry? in
                         guard let cookie = try volume.cookie(of: key)?.cookie,

@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 public import Model
-internal import Platform
+import Platform
 
 /// The async key-value API, for values that fit in memory.
 extension Volume {

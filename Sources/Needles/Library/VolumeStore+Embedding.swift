@@ -1,7 +1,7 @@
-internal import Glibc
+import Glibc
 public import Log
 public import Model
-internal import Synchronization
+import Synchronization
 
 extension VolumeStore {
     /// Opens the volumes in a directory, which is created if necessary.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// Copies a replica's own data file byte for byte while it grows, and reads the copy back.
 ///
@@ -15,7 +15,8 @@ struct DataMirror {
 
     init(of source: DataFile, in target: any DiskFile, policy: BulkWriter.Policy?) {
         writer = BulkWriter(target, policy)
-        (self.source, self.target) = (source, target)
+        self.source = source
+        self.target = target
     }
 
     /// Returns the copy as a data file, which shares the source's base.
@@ -29,7 +30,8 @@ struct DataMirror {
     mutating func advance(
         to end: UInt64, pace: (Int) throws(NeedleError) -> Void = { _ in }
     ) throws(NeedleError) -> UInt64 {
-        let (file, first) = (source.thin?.local ?? source.file, copied)
+        let file = source.thin?.local ?? source.file
+        let first = copied
         // The last record of a data file may lack its padding.
         let length = try disk { () throws(DiskError) in try file.length() }
         let end = min(source.thin?.localOffset(end) ?? end, length)

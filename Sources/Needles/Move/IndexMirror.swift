@@ -1,7 +1,7 @@
-internal import LMDB
-internal import Model
-internal import Platform
-internal import Synchronization
+import LMDB
+import Model
+import Platform
+import Synchronization
 
 /// Copies an index that is in use, and then follows its changes.
 struct IndexMirror {

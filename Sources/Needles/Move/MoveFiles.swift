@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// The file operations with which a replica changes its directory, and their recovery.
 ///

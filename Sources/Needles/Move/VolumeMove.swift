@@ -1,8 +1,8 @@
-internal import Glibc
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Glibc
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// Moves a replica to another data directory while it serves (`docs/design/storage.md`).
 ///
@@ -49,7 +49,10 @@ package final class VolumeMove: Sendable {
     init(_ volume: Volume, from origin: DirectoryID, to target: Target, owner: Owner)
         throws(NeedleError)
     {
-        (self.volume, self.origin, self.target, self.owner) = (volume, origin, target, owner)
+        self.volume = volume
+        self.origin = origin
+        self.target = target
+        self.owner = owner
         try checkDirectories()
         volume.discardCompaction()
         guard !volume.state.withLock({ exchange(&$0.isCompacting, with: true) }) else {
@@ -59,7 +62,8 @@ package final class VolumeMove: Sendable {
 
     private func checkDirectories() throws(NeedleError) {
         if volume.committer.isClosed { throw .closed(volume.id) }
-        let (place, disk) = (volume.paths.directory, target.environment.disk)
+        let place = volume.paths.directory
+        let disk = target.environment.disk
         let obstacle =
             volume.environment.disk.isReadOnly(at: place)
             ? "it is on a read-only file system"
@@ -116,7 +120,9 @@ package final class VolumeMove: Sendable {
     }
 
     private func createFile() throws(NeedleError) -> any DiskFile {
-        let (paths, disk, bytes) = (target.paths, target.environment.disk, volume.ownDataBytes)
+        let paths = target.paths
+        let disk = target.environment.disk
+        let bytes = volume.ownDataBytes
         defer { target.environment.space.spend(bytes) }
         return try Needles.disk { () throws(DiskError) in
             // The files of an earlier replica must not be taken for those of this one.
@@ -194,7 +200,9 @@ package final class VolumeMove: Sendable {
             index: copy.index?.mirror.target ?? copy.source.index)
         return volume.state.withLock { [file] state in
             var next = state
-            (next.generation, next.isDirty, next.checkpointQueued) = (generation, false, false)
+            next.generation = generation
+            next.isDirty = false
+            next.checkpointQueued = false
             let moved = Volume(
                 paths: target.paths, environment: target.environment, diskID: target.diskID,
                 diskType: target.diskType, state: next)
@@ -207,7 +215,8 @@ package final class VolumeMove: Sendable {
     }
 
     private func writeSmallFiles(_ replica: ReplicaFile, isHeld: Bool) throws(DiskError) {
-        let (source, disk) = (volume.environment.disk, target.environment.disk)
+        let source = volume.environment.disk
+        let disk = target.environment.disk
         var files = [(target.paths.replica, replica.bytes(lastAppend: volume.lastAppend))]
         if isHeld { files.append((target.paths.held, [])) }
         if source.exists(volume.paths.info) {
@@ -264,7 +273,8 @@ package final class VolumeMove: Sendable {
     /// Removes the old files after a commit, and otherwise the copy.
     package func finish() {
         defer { owner.didFinish() }
-        let (mirror, moved) = (prepared.withLock { $0.take() }?.index?.mirror, volume.successor)
+        let mirror = prepared.withLock { $0.take() }?.index?.mirror
+        let moved = volume.successor
         mirror?.stop()
         // Reads may still use the old index, which closes when the last of them ends.
         if moved == nil { mirror?.target.close() }

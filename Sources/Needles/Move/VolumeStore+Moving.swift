@@ -1,7 +1,7 @@
-internal import Log
+import Log
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// A running move between two directories of the store.
@@ -17,7 +17,8 @@ extension VolumeStore {
     package func beginMove(of volume: Volume, to directory: DirectoryID) throws(NeedleError)
         -> VolumeMove
     {
-        let (id, needsSlot) = (volume.id, volume.base == nil)
+        let id = volume.id
+        let needsSlot = volume.base == nil
         let found = directoryIDs.firstIndex { !$0.isEmpty && DirectoryID($0) == directory }
         guard let number = found, number != volume.directory else {
             throw .invalid("volume \(id): its target is no other usable directory of this server")

@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Finds a large needle again after its replica has left the base in which a download began.
 ///
@@ -12,8 +12,10 @@ final class BodyRelocation: Sendable {
     private let found = Mutex<FileBody?>(nil)
 
     init(of header: RecordHeader, in data: DataFile, of volume: Volume) {
-        (self.volume, self.data) = (volume, data)
-        (key, cookie) = (header.id, header.cookie)
+        self.volume = volume
+        self.data = data
+        key = header.id
+        cookie = header.cookie
     }
 
     /// The body that ``find(_:)`` has returned, if any.

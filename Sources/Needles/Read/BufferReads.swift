@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// Reads up to `count` bytes into a new buffer; fewer only at the end of the file.
 func readBuffer(

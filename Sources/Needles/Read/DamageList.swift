@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The files of a volume that are known to be damaged.
 ///

@@ -1,6 +1,6 @@
 public import Bytes
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// The data of a large needle, as a range of an open data file.
 ///

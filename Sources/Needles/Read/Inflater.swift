@@ -1,5 +1,5 @@
 package import Bytes
-internal import CGzip
+import CGzip
 
 /// An error while decompressing gzip data.
 package enum InflateError: Error, Equatable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// Computes the CRC-32C of any range of a file from cached checksums of its prefixes.
 ///

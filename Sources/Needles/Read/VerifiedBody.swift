@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// The block checksums of a large needle, for verifying a part without reading all the data.
 ///
@@ -64,7 +64,9 @@ final class VerifiedBody: Sendable {
                 times.append(time)
             }
         }
-        (file, watch, volume) = (data.file, data.watch, data.volume)
+        file = data.file
+        watch = data.watch
+        volume = data.volume
         self.range = range
         self.frame = window != nil && frame.rest.readableBytes <= Self.frameBytes ? frame : nil
         self.id = id
@@ -127,9 +129,9 @@ final class VerifiedBody: Sendable {
     ) throws(NeedleError) -> Bool {
         let blocks = cover(part)
         let place = place(of: part)
-        let (offset, count, start) = (
-            place.lowerBound, place.count, place.lowerBound - range.lowerBound
-        )
+        let offset = place.lowerBound
+        let count = place.count
+        let start = place.lowerBound - range.lowerBound
         let time = watch.beginVerifying()
         buffer.clear()
         if let window {

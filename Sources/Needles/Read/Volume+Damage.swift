@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// The maximum number of entries in a volume's damage list, ``damagedFiles``.

@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// A deleted file whose data is still in the volume, because compaction has not removed it yet.
 package struct DeletedFile: Sendable, Equatable {

@@ -1,5 +1,5 @@
 package import Model
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// Returns whether a key's newest record may have been lost in a gap, a damaged range of the

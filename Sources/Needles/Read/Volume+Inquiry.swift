@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 public import Model
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// The volume's replication setting.

@@ -1,5 +1,5 @@
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// The live files in a range of a volume's keys, as far as their metadata describes them.
 package struct LivePage: Sendable, Equatable {

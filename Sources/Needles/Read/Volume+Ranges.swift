@@ -1,6 +1,6 @@
 public import Bytes
 public import Model
-internal import Platform
+import Platform
 
 /// The positions of a needle's fields in the buffer that holds its record.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 public import Model
-internal import Synchronization
+import Synchronization
 
 extension Volume {
     /// Reads a needle from the page cache, or returns `.wouldBlock` if the data is not cached.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Adds entries of an earlier index whose records are lost, and applies the deletes that follow.
 ///

@@ -1,7 +1,7 @@
-internal import Log
+import Log
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Rebuilds the indexes of an offline volume from its data file, without modifying any record.
 package struct OfflineReindex {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Recovers entries from an earlier index for records that are damaged or missing in the data file.
 extension Recovery {
@@ -10,7 +10,8 @@ extension Recovery {
     mutating func salvage(
         _ old: NeedleIndex, _ walk: inout Walk, into builder: inout IndexBuilder
     ) throws(NeedleError) -> Bool {
-        var (agreeing, disagreeing) = (0, 0)
+        var agreeing = 0
+        var disagreeing = 0
         try Recovery.forEachReadable(old) { (key, entry) throws(NeedleError) in
             guard !walk.isUnreadable(entry.offset) else { return }
             if let known = try builder.entry(key), known.offset >= entry.offset {

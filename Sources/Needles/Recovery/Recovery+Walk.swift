@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 extension Recovery {
     /// The result of a walk: a sequential scan of a data file.
@@ -35,7 +35,10 @@ extension Recovery {
         /// The offset of the last delete, or 0 if there is none.
         var lastDelete: UInt64 = 0
 
-        init(_ origin: RecordCursor) { (self.origin, end) = (origin, origin.position) }
+        init(_ origin: RecordCursor) {
+            self.origin = origin
+            end = origin.position
+        }
 
         var start: UInt64 { origin.position }
 
@@ -147,8 +150,10 @@ extension Recovery {
 
     /// Records damage in `walk`; `isOwn` says that weed wrote it after the last checkpoint.
     private func note(_ damage: DamagedRange, isLast: Bool, isOwn: Bool, _ walk: inout Walk) {
-        let (range, reason) = (damage.range, damage.reason)
-        let (offset, bytes) = (range.lowerBound, UInt64(range.count))
+        let range = damage.range
+        let reason = damage.reason
+        let offset = range.lowerBound
+        let bytes = UInt64(range.count)
         let found =
             "volume \(paths.name.id): at offset \(offset) expected a needle, found \(reason)"
         walk.torn += damage.tornWithIntactData
@@ -164,13 +169,15 @@ extension Recovery {
             walk.unreadable.append(range)
             noteGap(range, reason, &walk)
         case .gap:
-            (walk.endReason, walk.unexplainedEnd) = (reason, bytes)
+            walk.endReason = reason
+            walk.unexplainedEnd = bytes
             guard isOwn else { return }
             walk.lostEnd = bytes
             walk.damages.append(
                 "\(found); no needle follows, and an interrupted write does not explain it")
         case .torn(let isCutShort):
-            (walk.endReason, walk.unexplainedEnd) = (reason, isCutShort ? 0 : bytes)
+            walk.endReason = reason
+            walk.unexplainedEnd = isCutShort ? 0 : bytes
         case .zeros:
             walk.zeros = bytes
         }

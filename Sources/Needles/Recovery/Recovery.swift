@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
-internal import Model
-internal import Platform
+import Bytes
+import Log
+import Model
+import Platform
 
 /// Opens a volume's files and recovers its state (`docs/design/storage.md`, recovery).
 ///
@@ -347,7 +347,8 @@ struct Recovery {
         builder.counts.maxKey = max(builder.counts.maxKey, checkpoint.counts.maxKey)
         builder.counts.lastAppend = max(builder.counts.lastAppend, checkpoint.counts.lastAppend)
         guard walk.end < checkpoint.watermark else { return checkpoint.isDamaged || unknown > 0 }
-        (walk.end, walk.zeros) = (checkpoint.watermark, 0)
+        walk.end = checkpoint.watermark
+        walk.zeros = 0
         guard length + 8 < checkpoint.watermark else { return checkpoint.isDamaged || unknown > 0 }
         builder.counts.damagedBytes += checkpoint.watermark - length
         walk.damages.insert(

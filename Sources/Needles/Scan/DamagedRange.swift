@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A range of a data file that is not a valid record, as ``RecordCursor`` has classified it.
 struct DamagedRange {

@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// The records without data that an index lists as files.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Synchronization
+import Bytes
+import Model
+import Synchronization
 
 /// Iterates over the current version of every file in a volume, in data file order.
 public struct LiveNeedles: Sendable {
@@ -23,7 +23,8 @@ public struct LiveNeedles: Sendable {
 
     /// With `acceptsOutdated`, the files that a gap may have superseded are returned too.
     package init(_ volume: Volume, acceptsOutdated: Bool) {
-        (self.volume, self.acceptsOutdated) = (volume, acceptsOutdated)
+        self.volume = volume
+        self.acceptsOutdated = acceptsOutdated
         let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
         cursor = RecordCursor(generation.data, to: end, of: volume)

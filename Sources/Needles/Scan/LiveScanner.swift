@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Model
-internal import Platform
+import Glibc
+import Model
+import Platform
 
 /// Walks a data file that a server may be appending to, and skips damage.
 ///
@@ -39,7 +39,8 @@ struct LiveScanner {
     mutating func next() throws(NeedleError) -> RecordCursor.Step? {
         let step = try cursor.next()
         guard case .damage(let damage) = step else { return step }
-        let (data, range) = (cursor.data, damage.range)
+        let data = cursor.data
+        let range = damage.range
         let deadline = ContinuousClock.now + LiveScanner.timeout
         while range.lowerBound >= watermark {
             if let record = try cursor.retry(damage) { return .record(record) }
@@ -62,7 +63,8 @@ struct LiveScanner {
 
     /// Returns the full message for `damage`, with path and offset.
     func describe(_ damage: DamagedRange) -> String {
-        let (data, range) = (cursor.data, damage.range)
+        let data = cursor.data
+        let range = damage.range
         let file = damage.record.map { "it is a record of file \($0.file(in: data.volume))" }
         let next =
             range.upperBound < cursor.end

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Platform
+import Bytes
+import Platform
 
 /// A read buffer over a window of a file, refilled when a read falls outside the window.
 struct PositionedBuffer {

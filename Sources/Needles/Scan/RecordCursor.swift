@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Reads a part of a data file in order, as verified records and the damage between them.
 ///
@@ -88,7 +88,9 @@ struct RecordCursor: Sendable {
         unsynced: Unsynced? = nil, emptyFiles: EmptyFiles = EmptyFiles()
     ) {
         scanner = RecordScanner(data, from: start ?? data.superBlock.firstRecord, to: end)
-        (self.volume, self.unsynced, self.emptyFiles) = (volume, unsynced, emptyFiles)
+        self.volume = volume
+        self.unsynced = unsynced
+        self.emptyFiles = emptyFiles
         lastAppend = unsynced?.lastAppend ?? 0
     }
 
@@ -147,7 +149,8 @@ struct RecordCursor: Sendable {
 
     /// Describes the last step's intact file, if its fields are in memory and above suspicion.
     func file(_ record: ScannedRecord) -> (summary: RecordSummary, fields: FieldLayout)? {
-        let (size, length) = (Int(record.header.size), record.dataLength)
+        let size = Int(record.header.size)
+        let length = record.dataLength
         let start = record.offset + UInt64(RecordHeader.length) + 4 + length
         guard data.version >= 2, size > Record.emptyFileSize, length > 0, record.fault == nil,
             let index = scanner.window.index(of: start, count: Int(record.end - start))
@@ -244,11 +247,15 @@ struct RecordCursor: Sendable {
                 isUnsynced || found.evidence != .metaCRC ? try scanner.mayBeTorn(found) : false
             if !isTorn, found.evidence != .header {
                 _ = scanner.takeTorn(before: start)
-                (damage.range, damage.kind) = (start..<found.end, .record(found))
+                damage.range = start..<found.end
+                damage.kind = .record(found)
                 return damage
             }
             // A torn record was never synced, so the previous version is the acknowledged one.
-            if isTorn, isUnsynced { (record, damage.beginsWithTornRecord) = (nil, true) }
+            if isTorn, isUnsynced {
+                record = nil
+                damage.beginsWithTornRecord = true
+            }
             mayBeTorn = isTorn
         }
         let next = try nextRecordOffset(within: known)
@@ -261,7 +268,8 @@ struct RecordCursor: Sendable {
         damage.range = start..<next
         // Weak evidence is enough for a record that ends before the next one begins.
         guard let record, record.end <= next else { return damage }
-        (damage.range, damage.kind) = (start..<record.end, .record(record))
+        damage.range = start..<record.end
+        damage.kind = .record(record)
         if record.end < next {
             pendingGap = DamagedRange(range: record.end..<next, reason: "more damage", kind: .gap)
         }

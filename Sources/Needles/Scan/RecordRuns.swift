@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 
 /// Reads the small records of many index entries with one system call for each run of neighbours.
 ///
@@ -37,16 +37,22 @@ enum RecordRuns {
     private static func firstRun(of entries: ArraySlice<KeyedEntry>, in data: DataFile)
         -> (count: Int, range: Range<UInt64>)
     {
-        var (count, used) = (0, UInt64(0))
-        var (start, end) = (UInt64.max, UInt64.min)
+        var count = 0
+        var used = UInt64(0)
+        var start = UInt64.max
+        var end = UInt64.min
         for (_, entry) in entries {
             let length = data.length(size: entry.size)
-            let (first, last) = (min(start, entry.offset), max(end, entry.offset + length))
+            let first = min(start, entry.offset)
+            let last = max(end, entry.offset + length)
             guard entry.size <= UInt32(Volume.largeBodyBytes), !entry.isDeleted,
                 !data.isInBase(entry),
                 last - first <= min(longestRun, 2 * (used + length) + slack)
             else { break }
-            (count, used, start, end) = (count + 1, used + length, first, last)
+            count += 1
+            used += length
+            start = first
+            end = last
         }
         return count == 0 ? (1, 0..<0) : (count, start..<end)
     }

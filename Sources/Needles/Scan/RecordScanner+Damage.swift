@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// A record that fails verification, but whose key and length could be reconstructed.
 struct DamagedRecord {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// A record found by scanning.
 struct ScannedRecord {
@@ -97,7 +97,8 @@ struct RecordScanner {
     init(
         _ data: DataFile, from position: UInt64, to end: UInt64, rejectsWrongMetaCRCs: Bool = false
     ) {
-        (self.data, version) = (data, data.version)
+        self.data = data
+        version = data.version
         self.rejectsWrongMetaCRCs = rejectsWrongMetaCRCs
         self.position = position
         self.end = end

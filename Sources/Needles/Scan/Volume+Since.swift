@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 extension Volume {
     /// The maximum number of index entries sampled for a binary search by append time.

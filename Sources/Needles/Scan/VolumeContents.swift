@@ -1,5 +1,5 @@
 public import Model
-internal import Platform
+import Platform
 
 /// Iterates over the verified writes and deletes in a volume's data file, in file order.
 ///

@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
+import Platform
 
 /// A point-in-time view of a volume, defined by a prefix of its data file.
 ///
@@ -52,11 +52,15 @@ package final class VolumeImage: Sendable {
         let index = try NeedleIndex(volume: volume, path: scratch.path + "/index")
         var builder = IndexBuilder(index: index, data: data, from: nil)
         let found = try VolumeImage.scan(to: end, into: &builder, progress)
-        (damaged, gaps, doubtfulEnd) = (found.damaged, found.gaps, found.doubtfulEnd)
+        damaged = found.damaged
+        gaps = found.gaps
+        doubtfulEnd = found.doubtfulEnd
         fileCount = builder.counts.files - builder.counts.deletes
         liveBytes = end - min(end, builder.counts.deletedBytes)
         lastWrite = builder.counts.lastWrite / 1_000_000_000
-        (self.data, self.index, self.length) = (data, index, end)
+        self.data = data
+        self.index = index
+        self.length = end
     }
 
     deinit { index.close() }
@@ -101,7 +105,8 @@ package final class VolumeImage: Sendable {
     /// Returns the encoded superblock with the given settings substituted.
     package func head(replication: ReplicaPlacement, ttl: TimeToLive) -> [UInt8] {
         var block = data.superBlock
-        (block.replication, block.ttl) = (replication, ttl)
+        block.replication = replication
+        block.ttl = ttl
         return block.bytes
     }
 

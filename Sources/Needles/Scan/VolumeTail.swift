@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Follows the records appended to a volume, like `tail -f`.
 public struct VolumeTail: Sendable {

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// Verifies records on disk, bypassing the page cache, and repairs damage that can be fixed without
 /// another replica.
@@ -20,7 +20,9 @@ struct DiskVerifier {
         _ volume: Volume, _ data: DataFile, end: UInt64, pacer: Pacer,
         isStopped: @escaping @Sendable () -> Bool
     ) {
-        (self.volume, self.data, self.pacer) = (volume, data, pacer)
+        self.volume = volume
+        self.data = data
+        self.pacer = pacer
         isOver = { isStopped() || volume.committer.isClosed }
         file = UncachedFile(
             data.localFile, end: data.thin?.localOffset(end) ?? end, pacer: pacer, isOver: isOver)

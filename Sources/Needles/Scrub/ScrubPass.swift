@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Reads one data file from the disk, in order, and updates ``Volume/damagedKeys``.
 ///
@@ -53,7 +53,8 @@ struct ScrubPass {
         let (data, end) = volume.state.withLock { ($0.generation.data, $0.end) }
         self.end = end
         verifier = DiskVerifier(volume, data, end: end, pacer: pacer, isStopped: isStopped)
-        let (revision, first) = (data.superBlock.revision, data.firstLocalRecord)
+        let revision = data.superBlock.revision
+        let first = data.firstLocalRecord
         if let saved, saved.revision == revision, saved.position >= first, saved.position <= end,
             saved.position % 8 == 0
         {
@@ -87,7 +88,8 @@ struct ScrubPass {
         }
         guard settleOmissions() else { return false }
         volume.scrubState.withLock { [began = progress.began] in
-            ($0.completed, $0.progress) = (max(began, $0.completed ?? 0), nil)
+            $0.completed = max(began, $0.completed ?? 0)
+            $0.progress = nil
         }
         volume.changeSignal.raise()
         return true
@@ -141,7 +143,8 @@ struct ScrubPass {
     ///
     /// If the record is the current version of a live file, this also verifies and counts the file.
     private mutating func accountsFor(_ record: ScannedRecord) throws(NeedleError) -> Bool {
-        let (header, hasMetaCRC) = (record.header, record.metaCRC == .own)
+        let header = record.header
+        let hasMetaCRC = record.metaCRC == .own
         guard let (generation, entry) = try lookup.locate(header.id, in: volume) else {
             return header.size == 0 && hasMetaCRC
         }
@@ -163,7 +166,8 @@ struct ScrubPass {
     }
 
     private mutating func verifySuspects() throws(NeedleError) {
-        let (ranges, data) = (suspects, verifier.data)
+        let ranges = suspects
+        let data = verifier.data
         try forEachPage(withSummaries: true) { pass, entries throws(NeedleError) in
             let affected = entries.filter { _, entry in
                 !entry.isDeleted
@@ -180,7 +184,8 @@ struct ScrubPass {
     /// Checks what the scan cannot see: the superblock, missing records and lost tombstones.
     private mutating func finish() throws(NeedleError) {
         try verifier.repairSuperBlock()
-        var (files, deleted) = (0, [NeedleKey: UInt64]())
+        var files = 0
+        var deleted = [NeedleKey: UInt64]()
         try forEachPage(withSummaries: false) { pass, entries throws(NeedleError) in
             let written = pass.volume.state.withLock { $0.end }
             for (key, entry) in entries {
@@ -200,7 +205,8 @@ struct ScrubPass {
         try verifier.repairTable()
         volume.repairSections(isOver: verifier.isOver)
         guard let verifiedFiles, verifiedFiles < files else { return }
-        (suspects, findings) = ([verifier.data.baseSize..<end], DamageFindings())
+        suspects = [verifier.data.baseSize..<end]
+        findings = DamageFindings()
         try verifySuspects()
     }
 
@@ -219,7 +225,8 @@ struct ScrubPass {
     private mutating func forEachPage(
         withSummaries: Bool, _ body: (inout ScrubPass, [KeyedEntry]) throws(NeedleError) -> Void
     ) throws(NeedleError) {
-        let (volume, data) = (volume, verifier.data)
+        let volume = volume
+        let data = verifier.data
         func read(_ keys: ClosedRange<NeedleKey>, _ limit: Int) throws(NeedleError) -> [KeyedEntry]
         {
             let (generation, entries) = try volume.repairingIndex { () throws(NeedleError) in
@@ -235,7 +242,8 @@ struct ScrubPass {
 extension [Range<UInt64>] {
     /// Returns whether any of these ascending, disjoint ranges overlaps `other`.
     fileprivate func overlaps(_ other: Range<UInt64>) -> Bool {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if self[middle].upperBound <= other.lowerBound {

@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// A volume's scrub history and current progress, with times in Unix seconds.
 struct ScrubState: Equatable {
@@ -69,7 +69,8 @@ package struct ScrubStatus: Sendable, Equatable {
 
 extension Volume {
     package var scrubStatus: ScrubStatus {
-        let (state, now) = (scrubState.withLock { $0 }, wallSeconds)
+        let state = scrubState.withLock { $0 }
+        let now = wallSeconds
         let age = now - min(state.uncheckedSince ?? now, now)
         return ScrubStatus(
             scrubbedAt: state.completed, age: age,

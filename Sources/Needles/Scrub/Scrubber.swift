@@ -1,7 +1,7 @@
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// Schedules scrubs so that every volume of one directory is verified within each period.
 ///
@@ -88,14 +88,17 @@ package final class Scrubber: Sendable {
     /// Blocks.
     package func finish(_ volumes: [Volume]) {
         state.withLock { state in
-            (state.pass, state.queue) = (nil, [])
+            state.pass = nil
+            state.queue = []
             save(volumes, &state)
         }
     }
 
     private func advance(_ state: inout State) {
         guard var pass = state.pass.take() else { return }
-        let (volume, known, start) = (pass.volume, pass.findings.count, pass.progress.position)
+        let volume = pass.volume
+        let known = pass.findings.count
+        let start = pass.progress.position
         do throws(NeedleError) {
             let isDone = try pass.advance(bytes: Scrubber.stepBytes)
             counted.add(pass.progress.position - start, ordering: .relaxed)
@@ -136,14 +139,16 @@ package final class Scrubber: Sendable {
     /// the period, and its deadline is at four fifths. The remaining time allows for restarts and
     /// other maintenance.
     private func plan(_ volumes: [Volume], _ state: inout State) {
-        (state.queue, state.nextDue) = ([], .max)
+        state.queue = []
+        state.nextDue = .max
         state.spacing = spacing(for: volumes)
         guard let now = volumes.first?.wallSeconds else { return }
         adopt(volumes, &state)
         state.retries = state.retries.filter { $0.value > now }
         let states = volumes.map { volume in (volume, volume.scrubState.withLock { $0 }) }
             .sorted { ($0.1.uncheckedSince ?? 0, $0.0.id) < ($1.1.uncheckedSince ?? 0, $1.0.id) }
-        var (bytes, rate) = (UInt64(0), Scrubber.leastRate)
+        var bytes = UInt64(0)
+        var rate = Scrubber.leastRate
         for (volume, scrub) in states where state.retries[volume.id] == nil {
             let age = now - min(scrub.uncheckedSince ?? now, now)
             let (base, size) = volume.state.withLock { ($0.generation.data.baseSize, $0.end) }
@@ -153,7 +158,8 @@ package final class Scrubber: Sendable {
             if now >= dueTime(of: scrub) { state.queue.append(volume) }
         }
         state.queue.reverse()
-        (state.rate, state.plannedAt) = (Int(clamping: rate), now)
+        state.rate = Int(clamping: rate)
+        state.plannedAt = now
     }
 
     private func dueTime(of scrub: ScrubState) -> UInt64 {
@@ -187,7 +193,8 @@ package final class Scrubber: Sendable {
             let bytes = try? first.environment.disk.readFile(
                 Scrubber.path(beside: first), limit: 256 << 20)
             state.unopened = ScrubState.parse(bytes ?? [])
-            (state.startedAt, state.savedAt) = (now, now)
+            state.startedAt = now
+            state.savedAt = now
             state.clock = first.environment.now
         }
         for volume in volumes {
@@ -196,7 +203,8 @@ package final class Scrubber: Sendable {
                 let before = scrub
                 if scrub.firstSeen == nil {
                     scrub.completed = scrub.completed ?? saved?.completed
-                    (scrub.progress, scrub.period) = (saved?.progress, period)
+                    scrub.progress = saved?.progress
+                    scrub.period = period
                 }
                 // Times saved while the clock was ahead must not postpone the next pass.
                 scrub.firstSeen = min(scrub.firstSeen ?? saved?.firstSeen ?? now, now)
@@ -217,14 +225,17 @@ package final class Scrubber: Sendable {
         guard states != state.saved,
             states.values.contains(where: { $0.completed != nil || $0.progress != nil })
         else {
-            (state.saved, state.needsSave) = (states, false)
+            state.saved = states
+            state.needsSave = false
             return
         }
         let text = states.sorted { $0.key < $1.key }.map { $1.line(of: $0) }.joined()
         do throws(DiskError) {
             try first.environment.disk.replaceFile(
                 Scrubber.path(beside: first), in: first.paths.directory, with: Array(text.utf8))
-            (state.saved, state.needsSave, state.hasWarned) = (states, false, false)
+            state.saved = states
+            state.needsSave = false
+            state.hasWarned = false
         } catch {
             guard !state.hasWarned else { return }
             state.hasWarned = true

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Glibc
+import Bytes
+import Glibc
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// A read-only view of a file that bypasses the page cache, if `O_DIRECT` is supported.
 ///
@@ -37,8 +37,11 @@ package final class UncachedFile: DiskFile {
         _ source: any DiskFile, end: UInt64, pacer: Pacer, blockBytes: UInt64 = 256 << 10,
         fillsBadSectors: Bool = true, isOver: @escaping @Sendable () -> Bool
     ) {
-        (self.blockBytes, self.fillsBadSectors) = (blockBytes, fillsBadSectors)
-        (self.source, self.end, self.isOver) = (source, end, isOver)
+        self.blockBytes = blockBytes
+        self.fillsBadSectors = fillsBadSectors
+        self.source = source
+        self.end = end
+        self.isOver = isOver
         state = Mutex(State(pacer: pacer))
         // Reopen by descriptor, because a compaction may have replaced the file at the path.
         let path = source.systemDescriptor.map { "/proc/self/fd/\($0)" }

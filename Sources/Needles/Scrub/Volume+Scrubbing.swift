@@ -1,5 +1,5 @@
 public import Model
-internal import Synchronization
+import Synchronization
 
 /// The result of checking a volume.
 public struct ScrubResult: Sendable, Equatable {

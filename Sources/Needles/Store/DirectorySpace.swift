@@ -1,7 +1,7 @@
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// Stops writes to the volumes of one directory while its disk is low on space or fails writes.
 final class SpaceGate: Sendable {
@@ -268,7 +268,8 @@ struct DirectorySpace: Sendable {
     }
 
     private func takeSample(_ number: Int, of members: [Int]) throws(DiskError) -> Sample {
-        let (directory, disk) = (configuration.directories[number], workers[number].disk)
+        let directory = configuration.directories[number]
+        let disk = workers[number].disk
         var sample = Sample()
         var needs = DirectoryUsage.Totals()
         if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
@@ -279,7 +280,8 @@ struct DirectorySpace: Sendable {
             }
         }
         let space = try disk.space(at: directory.path)
-        (sample.total, sample.available) = (space.total, space.available)
+        sample.total = space.total
+        sample.available = space.available
         sample.deletes = needs.deletes.bytes
         sample.reserve = VacuumReserve(
             compaction: needs.largestCompaction, decoding: needs.largestDecoding,
@@ -297,7 +299,8 @@ struct DirectorySpace: Sendable {
     private func updateGate(_ number: Int, _ sample: Sample, vacuumBytes: UInt64) -> (Reading, Bool)
     {
         let directory = configuration.directories[number]
-        let (path, gate) = (directory.path, gates[number])
+        let path = directory.path
+        let gate = gates[number]
         let floor = directory.freeSpaceFloor ?? configuration.freeSpaceFloor
         let extra = directory.keepsRoomToVacuum ? vacuumBytes + sample.missingReserve : nil
         let least = floor.bytes(of: sample.total) + (extra ?? 0)

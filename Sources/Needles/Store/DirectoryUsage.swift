@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Keeps running totals over the volumes of each directory.
 final class DirectoryUsage: Sendable {
@@ -68,7 +68,8 @@ final class DirectoryUsage: Sendable {
         }
 
         private mutating func count(_ share: Share, of id: VolumeID, isAdded: Bool) {
-            let (number, step) = (share.directory, isAdded ? 1 : -1)
+            let number = share.directory
+            let step = isAdded ? 1 : -1
             totals[number].taken += step
             if share.isThin { totals[number].thin += step }
             if share.isUnusable { totals[number].unusable += step }
@@ -108,7 +109,8 @@ final class DirectoryUsage: Sendable {
 
     func setShards(slots: Int, largestSet: UInt64, inDirectory number: Int) {
         state.withLock {
-            ($0.totals[number].shardSlots, $0.totals[number].largestShardSet) = (slots, largestSet)
+            $0.totals[number].shardSlots = slots
+            $0.totals[number].largestShardSet = largestSet
         }
     }
 

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// The thread pools of one directory, kept separate so that a stalled disk blocks no other.
 struct DirectoryWorkers: Sendable {

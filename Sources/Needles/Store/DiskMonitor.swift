@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Detects when the disk of one directory stalls, meaning that a call exceeds its timeout.
 package final class DiskMonitor: Sendable {
@@ -105,7 +105,8 @@ package final class DiskMonitor: Sendable {
     ///
     /// `pause` is the time since the previous check.
     func check(after pause: Duration) -> Bool {
-        let (short, long) = (shortCalls.check(after: pause), longCalls.check(after: pause))
+        let short = shortCalls.check(after: pause)
+        let long = longCalls.check(after: pause)
         let isStalled = short.isOverdue || long.isOverdue
         slow.store(isStalled || short.waited >= DiskMonitor.slowAfter, ordering: .relaxed)
         guard stalled.exchange(isStalled, ordering: .relaxed) != isStalled else { return false }

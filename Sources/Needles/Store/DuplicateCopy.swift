@@ -1,6 +1,6 @@
-internal import Model
-internal import Platform
-internal import Synchronization
+import Model
+import Platform
+import Synchronization
 
 /// A second set of files with the same volume id, which the store reports but does not serve.
 struct DuplicateCopy: Sendable, Equatable {

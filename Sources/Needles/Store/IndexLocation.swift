@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// The file in which a data directory records the separate index directory of its server.
 ///

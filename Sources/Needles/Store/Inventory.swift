@@ -1,7 +1,7 @@
-internal import Log
+import Log
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A volume that disappeared because its directory was replaced or is not mounted.
 struct MissingVolume: Sendable {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The volumes of one directory in the ``Inventory``, together with their lines in its file.
 ///
@@ -26,11 +26,13 @@ struct InventoryList {
 
     /// Returns the range of a volume's line, or the empty range at which that line belongs.
     private func range(of id: VolumeID) -> Range<Int> {
-        var (low, high) = (0, text.count)
+        var low = 0
+        var high = text.count
         while low < high {
             var start = (low + high) / 2
             while start > low, text[start - 1] != Self.newline { start -= 1 }
-            var (end, found) = (start + "volume ".utf8.count, VolumeID(0))
+            var end = start + "volume ".utf8.count
+            var found = VolumeID(0)
             while text[end] != UInt8(ascii: " ") {
                 found = found * 10 + VolumeID(text[end] - UInt8(ascii: "0"))
                 end += 1

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A wrapper around a disk that lets a ``DiskMonitor`` time the calls, to detect a slow or stalled
 /// disk, and that reports errors to its ``DirectoryHealth``.
@@ -140,7 +140,8 @@ final class MonitoredFile: DiskFile {
     }
 
     func sync() throws(DiskError) {
-        let (start, end) = (synced.load(ordering: .relaxed), written.load(ordering: .relaxed))
+        let start = synced.load(ordering: .relaxed)
+        let end = written.load(ordering: .relaxed)
         defer { synced.max(end, ordering: .relaxed) }
         guard end &- start <= MonitoredFile.shortSyncBytes else {
             return try monitor.measureLongWrite { () throws(DiskError) in try base.sync() }

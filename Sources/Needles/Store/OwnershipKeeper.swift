@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// Preserves file ownership in volume directories when another user, such as root, runs an offline
 /// command.

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A ballast file that is removed to make room when the disk is full.
 ///

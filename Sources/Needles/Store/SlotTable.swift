@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The slots of a store by volume id; every change of ``all`` is announced.
 struct SlotTable: Sendable {
@@ -36,7 +36,8 @@ struct SlotTable: Sendable {
             // A failed directory keeps its slots in `withdrawn`. A reserved slot goes there only
             // when its work ends, or that work could replace a new copy in another directory.
             if failures[newValue.directory] != nil, newValue.isSettled {
-                (withdrawn[newValue.directory, default: [:]][id], all[id]) = (newValue, nil)
+                withdrawn[newValue.directory, default: [:]][id] = newValue
+                all[id] = nil
                 largestFormerID = max(largestFormerID, id)
                 return
             }

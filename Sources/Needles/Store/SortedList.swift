@@ -16,7 +16,8 @@ package struct SortedList<Element: Comparable & Sendable>: Sendable {
 
     /// Returns the number of elements that are not greater than `bound`.
     package func count(through bound: Element) -> Int {
-        var (low, high) = (0, elements.count)
+        var low = 0
+        var high = elements.count
         while low < high {
             let middle = (low + high) / 2
             if elements[middle] <= bound { low = middle + 1 } else { high = middle }

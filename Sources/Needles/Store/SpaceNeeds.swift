@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Estimates the free space that a volume needs before it can give any back.
 struct SpaceNeeds: Equatable {
@@ -44,11 +44,13 @@ struct SpaceNeeds: Equatable {
 
     init(of volume: Volume) {
         (compaction, decoding, deletes) = volume.state.withLock { state in
-            let (data, garbage) = (state.generation.data, volume.garbage(in: state))
+            let data = state.generation.data
+            let garbage = volume.garbage(in: state)
             let files = state.counts.files - min(garbage.records, state.counts.files)
             let perFile =
                 Self.indexBytesPerFile + (state.tally == nil ? 0 : Self.fingerprintBytesPerFile)
-            let (live, index) = (state.end - min(garbage.bytes, state.end), files * perFile)
+            let live = state.end - min(garbage.bytes, state.end)
+            let index = files * perFile
             let deletes = Deletes(
                 tombstones: files / 2 * data.length(size: 0),
                 indexGrowth: (files + UInt64(state.recent.count)) * perFile)

@@ -1,7 +1,7 @@
-internal import Log
+import Log
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A volume that is stored in a form that only SeaweedFS can serve.
 public struct UnservedVolume: Sendable, Equatable {
@@ -149,7 +149,8 @@ extension VolumeStore {
         for (names, directory) in zip(files, configuration.directories.map(\.path)) {
             for file in names ?? [] {
                 guard let dot = file.lastIndex(of: ".") else { continue }
-                let (base, ending) = (file[..<dot], file[file.index(after: dot)...])
+                let base = file[..<dot]
+                let ending = file[file.index(after: dot)...]
                 if ending.hasPrefix("ec"), ending.count == 4, UInt8(ending.dropFirst(2)) != nil {
                     if !configuration.servesUnconvertedShards { note(base, directory, .shards(1)) }
                 } else if ending == "vif", let name = VolumeName(baseName: String(base)),

@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 /// A volume directory that was successfully locked, identified and listed.
 struct UsableDirectory {

@@ -1,5 +1,5 @@
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// Collects the ids of the volumes that have changed, so that periodic tasks can skip all others.
 ///

@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Counts how many more volumes each directory accepts (its free slots), and places new volumes.
 extension VolumeStore {
@@ -84,9 +84,8 @@ extension VolumeStore {
                 guard capacities[number].reading.status.problem == nil,
                     !closed.contains(directoryIDs[number])
                 else { continue }
-                let (most, taken) = (
-                    configuration.directories[number].maxVolumes, capacities[number].taken
-                )
+                let most = configuration.directories[number].maxVolumes
+                let taken = capacities[number].taken
                 if most == 0 {
                     automatic.append(number)
                 } else {
@@ -174,7 +173,8 @@ extension VolumeStore {
     private func obstacle(in number: Int, _ capacity: Capacity, bytes: UInt64, needsSlot: Bool)
         -> String?
     {
-        let (reading, names) = (capacity.reading, configuration.settingNames)
+        let reading = capacity.reading
+        let names = configuration.settingNames
         if let problem = reading.status.problem { return problem }
         if closedDirectories.contains(directoryIDs[number]) { return "is being drained" }
         if needsSlot, capacity.free <= 0 {

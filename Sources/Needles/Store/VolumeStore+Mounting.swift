@@ -1,6 +1,6 @@
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// Closes a volume and keeps its files, until it is mounted again or the server restarts.

@@ -1,8 +1,8 @@
-internal import Glibc
-internal import Log
+import Glibc
+import Log
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// The messages about what the store found at startup.
@@ -151,7 +151,8 @@ extension VolumeStore {
             DuplicateCopy(directory: $0, name: name)
         }
         let isClosed = table.state.withLock { state in
-            (state.slots[name.id], state.unserved[name.id]) = (slot, nil)
+            state.slots[name.id] = slot
+            state.unserved[name.id] = nil
             state.unopened.remove(name.id)
             let others = (state.duplicates[name.id] ?? []).filter { $0.name != name } + ignored
             state.duplicates[name.id] = others.isEmpty ? nil : others
@@ -165,7 +166,8 @@ extension VolumeStore {
     /// Moves a volume's ``ReplicaFile`` into directory `number`, if an operator moved the volume
     /// there from another data directory and left that file behind.
     private func fetchReplicaFile(of name: VolumeName, into number: Int) {
-        let (disk, paths) = (configuration.disk, configuration.paths(number, name))
+        let disk = configuration.disk
+        let paths = configuration.paths(number, name)
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
         for other in configuration.directories.indices
         where other != number && isInService(other)

@@ -1,5 +1,5 @@
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// The state of a volume that has files in a store.
 package enum VolumePresence: Sendable {

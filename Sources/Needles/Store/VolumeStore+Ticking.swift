@@ -1,8 +1,8 @@
-internal import Glibc
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Glibc
+import Log
+import Model
+import Platform
+import Synchronization
 
 /// The periodic work of a store.
 ///
@@ -46,11 +46,13 @@ extension VolumeStore {
         if case .interval(let milliseconds) = configuration.sync {
             pause = max(1, min(pause, milliseconds))
         }
-        var (sinceMeasurement, sinceCheckpoint) = (0, 0)
+        var sinceMeasurement = 0
+        var sinceCheckpoint = 0
         // With a shared feed, a checkpoint round could take a change before its sync.
         let syncFeed = table.makeFeed(directory: number)
         let checkpointFeed = table.makeFeed(directory: number)
-        let (censusFeed, census) = (table.makeFeed(directory: number), CensusQueue())
+        let censusFeed = table.makeFeed(directory: number)
+        let census = CensusQueue()
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {

@@ -1,7 +1,7 @@
-internal import Log
+import Log
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// Returns the volume if it is open.
@@ -176,7 +176,8 @@ extension VolumeStore {
             let others = (state.duplicates[id] ?? []).filter {
                 keepsDuplicates || $0.name != slot.name
             }
-            (state.slots[id], state.duplicates[id]) = (nil, others.isEmpty ? nil : others)
+            state.slots[id] = nil
+            state.duplicates[id] = others.isEmpty ? nil : others
             return !others.isEmpty
         }
         // Ignore a failure to mount the duplicate, because the store keeps reporting the duplicate

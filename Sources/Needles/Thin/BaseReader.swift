@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Reads a ``BaseSource``, and decides what its failures mean.
 final class BaseReader: Sendable {
@@ -34,8 +34,11 @@ final class BaseReader: Sendable {
         _ encoding: Encoding, of volume: VolumeID, fillsDamage: Bool = true,
         fillsMissing: Bool = false, readsAhead: Bool = false, source: (any BaseSource)?
     ) {
-        (self.encoding, self.volume, self.fillsDamage) = (encoding, volume, fillsDamage)
-        (self.fillsMissing, aheadEnd) = (fillsMissing, readsAhead ? encoding.baseSize : 0)
+        self.encoding = encoding
+        self.volume = volume
+        self.fillsDamage = fillsDamage
+        self.fillsMissing = fillsMissing
+        aheadEnd = readsAhead ? encoding.baseSize : 0
         origin = source
         watch =
             encoding.kind == .objects
@@ -46,12 +49,13 @@ final class BaseReader: Sendable {
         like other: BaseReader, fillsDamage: Bool = true, fillsMissing: Bool = false,
         aheadEnd: UInt64 = 0, source: (any BaseSource)? = nil
     ) {
-        (encoding, volume, watch, origin) = (
-            other.encoding, other.volume, other.watch, source ?? other.origin
-        )
-        (self.fillsDamage, self.fillsMissing, self.aheadEnd) = (
-            fillsDamage, fillsMissing, min(aheadEnd, other.encoding.baseSize)
-        )
+        encoding = other.encoding
+        volume = other.volume
+        watch = other.watch
+        origin = source ?? other.origin
+        self.fillsDamage = fillsDamage
+        self.fillsMissing = fillsMissing
+        self.aheadEnd = min(aheadEnd, other.encoding.baseSize)
     }
 
     /// The largest read of the source.
@@ -197,7 +201,8 @@ final class BaseReader: Sendable {
         }
         // The range is halved until single pages fail, so that no intact page is given up.
         let page = UInt64(encoding.pageSize)
-        let (first, last) = (offset / page, (offset + UInt64(buffer.count) - 1) / page)
+        let first = offset / page
+        let last = (offset + UInt64(buffer.count) - 1) / page
         guard first < last, !isAllLost else {
             unsafe buffer.initializeMemory(as: UInt8.self, repeating: Self.filler)
             return

@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// A record of a base that was read for a change, because commit threads never read a base.
 final class BaseRecord: Sendable {
@@ -67,7 +67,8 @@ extension CommitBatch {
     private func check(_ change: Change, over entry: IndexEntry, isDelete: Bool)
         throws(NeedleError) -> BaseRow?
     {
-        let (key, old) = (change.key, change.old)
+        let key = change.key
+        let old = change.old
         guard let row = old?.row ?? data.baseRow(key, entry) else { return nil }
         if let cookie = row.knownCookie, cookie != change.cookie {
             throw .cookieMismatch(volume.id, key, change.cookie)

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// What a thin replica knows about one file of its base without reading it.
 struct BaseRow: Equatable {
@@ -22,7 +22,8 @@ struct BaseRow: Equatable {
     /// Such a row matches no file. It makes a rebase override the record, which would otherwise
     /// be a file of the plain data file.
     init(damaged header: RecordHeader, at offset: UInt64) {
-        (self.header, self.offset) = (header, offset)
+        self.header = header
+        self.offset = offset
     }
 
     init(_ needle: StoredNeedle, _ entry: IndexEntry, _ summary: RecordSummary) {
@@ -30,7 +31,8 @@ struct BaseRow: Equatable {
         header.cookie = needle.cookie
         self.summary = summary
         expiry = needle.lastSecond ?? 0
-        (isChunkManifest, isEmpty) = (needle.isChunkManifest, needle.recordSize == 0)
+        isChunkManifest = needle.isChunkManifest
+        isEmpty = needle.recordSize == 0
     }
 
     /// Creates the row of a scanned file that is not empty.
@@ -58,7 +60,8 @@ struct BaseRow: Equatable {
         else { return nil }
         summary = RecordSummary(fingerprint: fingerprint, appendTime: appendTime)
         expiry = word & (Self.emptyFlag - 1)
-        (isChunkManifest, isEmpty) = (word & Self.manifestFlag != 0, word & Self.emptyFlag != 0)
+        isChunkManifest = word & Self.manifestFlag != 0
+        isEmpty = word & Self.emptyFlag != 0
     }
 
     func write(to buffer: inout ByteBuffer) {

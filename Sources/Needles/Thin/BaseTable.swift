@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import Model
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// The rows of a base in key order, in checksummed pages that follow a ``ThinHeader``.
 final class BaseTable: Sendable {
@@ -17,7 +17,9 @@ final class BaseTable: Sendable {
     private let lastPage = Atomic(0)
 
     init(_ header: ThinHeader, in file: any DiskFile) {
-        (self.header, self.file, start) = (header, file, header.pages.lowerBound)
+        self.header = header
+        self.file = file
+        start = header.pages.lowerBound
     }
 
     /// Returns the checksum of a page, which also fails if the page belongs elsewhere.
@@ -30,7 +32,8 @@ final class BaseTable: Sendable {
     }
 
     func row(_ key: NeedleKey) throws(NeedleError) -> BaseRow? {
-        var (low, high) = (0, header.pageCount)
+        var low = 0
+        var high = header.pageCount
         var number = lastPage.load(ordering: .relaxed)
         while low < high {
             let page = try page(number)
@@ -54,7 +57,8 @@ final class BaseTable: Sendable {
 
     /// Passes every row to `body` in key order, and throws if any part of the table is damaged.
     func forEach(_ body: (BaseRow) throws(NeedleError) -> Void) throws(NeedleError) {
-        var (previous, checksum) = (NeedleKey?.none, UInt32(0))
+        var previous = NeedleKey?.none
+        var checksum = UInt32(0)
         var pages = ByteBuffer()
         for number in 0..<header.pageCount {
             let place = number % Self.pagesAtOnce

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 extension DataFile {
     /// The largest record of a base that is read into memory, and so is fetched only once.

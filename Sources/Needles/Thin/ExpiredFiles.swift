@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The files that a rebase has dropped, and that the volume's digest still includes.
 struct ExpiredFiles {

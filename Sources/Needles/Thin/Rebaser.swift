@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// The decisions on which the safety of a rebase rests; simulations plant bugs in them.
 struct RebaseRules: Sendable {
@@ -66,7 +66,8 @@ final class Rebaser {
     }
 
     private init(_ volume: Volume, _ request: RebaseRequest) throws(NeedleError) {
-        (self.volume, self.request) = (volume, request)
+        self.volume = volume
+        self.request = request
         let data = volume.state.withLock { $0.generation.data }
         var superBlock = data.superBlock
         superBlock.revision &+= 1
@@ -84,7 +85,8 @@ final class Rebaser {
         of request: RebaseRequest, _ superBlock: SuperBlock, _ volume: Volume, _ data: DataFile
     ) throws(NeedleError) -> (table: BaseTable, base: BaseReader)? {
         guard let encoding = request.target else { return nil }
-        let (paths, environment) = (volume.paths, volume.environment)
+        let paths = volume.paths
+        let environment = volume.environment
         var pacer = volume.makePacer()
         func pace(_ bytes: UInt64) throws(NeedleError) {
             try request.checkCancellation(of: volume)
@@ -165,7 +167,8 @@ final class Rebaser {
 
     private func copyRecords(_ progress: CompactionProgress, bytes: UInt64) throws(NeedleError) {
         let now = volume.wallSeconds
-        var (local, inBase) = ([KeyedEntry](), [KeyedEntry]())
+        var local = [KeyedEntry]()
+        var inBase = [KeyedEntry]()
         var damagedBytes: UInt64 = 0
         meter.begin(total: bytes)
         try progress.copier.builder.applyBase(meter: meter)
@@ -298,7 +301,8 @@ final class Rebaser {
             return
         }
         var pages = KeyPages(size: Self.batchSize)
-        var (page, place) = ([KeyedEntry](), 0)
+        var page = [KeyedEntry]()
+        var place = 0
         func read(_ keys: ClosedRange<NeedleKey>, _ limit: Int) throws(NeedleError) -> [KeyedEntry]
         {
             try request.checkCancellation(of: volume)
@@ -309,7 +313,8 @@ final class Rebaser {
             while true {
                 if place == page.count {
                     onPage(page.count)
-                    (page, place) = (try pages.next(read) ?? [], 0)
+                    page = try pages.next(read) ?? []
+                    place = 0
                 }
                 guard place < page.count, case let file = page[place], file.key <= key ?? .max
                 else { return nil }
@@ -320,7 +325,8 @@ final class Rebaser {
             }
         }
         if let (table, base) = target {
-            let (keepsBase, keepsRow) = (keepsBase, volume.environment.rebaseRules.keepsRow)
+            let keepsBase = keepsBase
+            let keepsRow = volume.environment.rebaseRules.keepsRow
             try table.forEach { (row) throws(NeedleError) in
                 let entry = try advance(to: row.key)
                 // In the same base, a copy in the appendix stays: it may have healed a lost record.

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import LMDB
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import LMDB
+import Model
+import Platform
+import Synchronization
 
 /// Makes the table of a base by reading all its records.
 ///
@@ -61,7 +61,10 @@ struct TableScan {
     }
 
     private init(_ header: ThinHeader, _ data: DataFile, _ sorter: NeedleIndex, _ rules: Rules) {
-        (self.header, self.data, self.sorter, self.rules) = (header, data, sorter, rules)
+        self.header = header
+        self.data = data
+        self.sorter = sorter
+        self.rules = rules
     }
 
     private mutating func add(_ step: RecordCursor.Step, from cursor: borrowing RecordCursor)
@@ -112,7 +115,8 @@ struct TableScan {
     }
 
     private mutating func flush() throws(NeedleError) {
-        let (sorter, changes) = (sorter, pending)
+        let sorter = sorter
+        let changes = pending
         try sorter.attempt { () throws(LMDBError) in
             try sorter.environment.write { transaction throws(LMDBError) in
                 try transaction.reading.withCursor(in: sorter.entries) { cursor throws(LMDBError) in
@@ -139,7 +143,8 @@ struct TableScan {
 
     private mutating func write(to file: any DiskFile) throws(NeedleError) {
         try flush()
-        var (next, offset) = (NeedleKey?.some(0), header.pages.lowerBound)
+        var next = NeedleKey?.some(0)
+        var offset = header.pages.lowerBound
         var pages = ByteBuffer()
         while let first = next {
             let page: ByteBuffer

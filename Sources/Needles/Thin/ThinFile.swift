@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// Joins the base and the appendix of a thin replica into the plain data file that they stand for.
 ///
@@ -13,7 +13,8 @@ final class ThinFile: DiskFile {
     init(_ header: ThinHeader, local: any DiskFile, base: BaseReader) {
         table = BaseTable(header, in: local)
         self.base = base
-        (baseSize, appendixStart) = (header.encoding.baseSize, header.appendixStart)
+        baseSize = header.encoding.baseSize
+        appendixStart = header.appendixStart
     }
 
     /// The replica's own file: header, table and appendix.

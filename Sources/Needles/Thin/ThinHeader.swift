@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Platform
+import Bytes
+import Model
+import Platform
 
 /// The beginning of a thin replica's data file, which the table and the appendix follow.
 struct ThinHeader: Equatable {
@@ -25,7 +25,9 @@ struct ThinHeader: Equatable {
     var tableChecksum: UInt32 = 0
 
     init(_ superBlock: SuperBlock, volume: VolumeID, encoding: Encoding) {
-        (self.superBlock, self.volume, self.encoding) = (superBlock, volume, encoding)
+        self.superBlock = superBlock
+        self.volume = volume
+        self.encoding = encoding
     }
 
     /// Returns whether these first bytes of a data file are those of a thin replica.
@@ -48,7 +50,9 @@ struct ThinHeader: Equatable {
         else { throw damage }
         let plain = [SuperBlock.currentVersion] + start.readableBytesView.dropFirst()
         self.init(try SuperBlock(plain, volume: volume), volume: volume, encoding: encoding)
-        (rowCount, lastAppend, tableChecksum) = (rows, time, checksum)
+        rowCount = rows
+        lastAppend = time
+        tableChecksum = checksum
         // Encoding the header again checks its version, magic, volume id and checksum at once.
         guard superBlock.extraLength == 0,
             whole.readableBytesView.starts(with: bytes.readableBytesView)

@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import Model
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// Specifies a compaction that changes a replica's base.
 package struct RebaseRequest: Sendable {

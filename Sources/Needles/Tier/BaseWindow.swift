@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Synchronization
+import Bytes
+import Synchronization
 
 /// Holds a part of one large record from the object store, for the many small reads of a download.
 final class BaseWindow: Sendable {
@@ -38,7 +38,12 @@ final class BaseWindow: Sendable {
         if bytes == nil, mayBlock {
             let ahead = lease(from: range)
             let all = try base.download(ahead ?? range)
-            if ahead != nil { state.withLock { ($0.start, $0.bytes) = (range.lowerBound, all) } }
+            if ahead != nil {
+                state.withLock {
+                    $0.start = range.lowerBound
+                    $0.bytes = all
+                }
+            }
             bytes = all.getSlice(at: 0, length: range.count)
         }
         // A slice would keep the whole window in memory after its lease has ended.
@@ -58,7 +63,8 @@ final class BaseWindow: Sendable {
                 Self.used.subtract(more, ordering: .relaxed)
                 return nil
             }
-            (state.leased, state.bytes) = (state.leased + more, ByteBuffer())
+            state.leased += more
+            state.bytes = ByteBuffer()
             return ahead
         }
     }

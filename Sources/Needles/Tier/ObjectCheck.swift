@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
+import Bytes
+import Log
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// Finds out whether a tiered replica can read its objects.
 package struct ObjectCheck: Sendable {
@@ -14,7 +14,10 @@ package struct ObjectCheck: Sendable {
     package init?(of volume: Volume) {
         let data = volume.state.withLock { $0.generation.data }
         guard let base = data.thin?.base, let watch = base.watch else { return nil }
-        (self.volume, self.data, self.base, self.watch) = (volume, data, base, watch)
+        self.volume = volume
+        self.data = data
+        self.base = base
+        self.watch = watch
     }
 
     /// What is known so far; never blocks.

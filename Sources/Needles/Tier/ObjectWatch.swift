@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// What the reads and listings of one replica have shown of its objects, and when to look again.
 ///
@@ -84,7 +84,8 @@ final class ObjectWatch: Sendable {
                 isFailing
                 ? Self.retryInterval : state.changed.isEmpty ? usual : state.pause
             if state.checkedBucket != bucket {
-                (state.checkedAt, state.checkedBucket) = (nil, bucket)
+                state.checkedAt = nil
+                state.checkedBucket = bucket
             }
             guard !state.isChecking, state.checkedAt.map({ now - $0 >= interval }) ?? true else {
                 return false
@@ -92,7 +93,8 @@ final class ObjectWatch: Sendable {
             if !isFailing, !state.changed.isEmpty {
                 state.pause = min(Self.usualInterval, state.pause * 2)
             }
-            (state.checkedAt, state.isChecking) = (now, true)
+            state.checkedAt = now
+            state.isChecking = true
             return true
         }
     }

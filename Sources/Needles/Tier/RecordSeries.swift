@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 package import Model
 
 /// Reads the records of many keys for a peer, with one download for neighbours in the object store.
@@ -46,12 +46,12 @@ package struct RecordSeries {
         for key in following {
             guard let next = try volume.unverifiedRecord(key), first.data.isInObjects(next.entry)
             else { continue }
-            let (low, high) = (
-                min(lowest, next.entry.offset), max(end, next.entry.offset + next.length)
-            )
+            let low = min(lowest, next.entry.offset)
+            let high = max(end, next.entry.offset + next.length)
             guard high - low <= min(Self.runBytes, end - lowest + next.length + Self.bridgedBytes)
             else { break }
-            (lowest, end) = (low, high)
+            lowest = low
+            end = high
         }
         downloads += 1
         run = (

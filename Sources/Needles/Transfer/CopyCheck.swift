@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Metadata that the source server of a volume copy sends in addition to the files.
 package struct CopyOrigin: Sendable {
@@ -206,7 +206,9 @@ struct CopyCheck {
             try builder.apply(record)
             return builder.noteLastRecord(last)
         }
-        let (place, file, length) = (end, data.file, record.length)
+        let place = end
+        let file = data.file
+        let length = record.length
         var size = entry.size
         if size > 0 {
             try disk { () throws(DiskError) in
@@ -239,7 +241,8 @@ struct CopyCheck {
     /// - Returns: `false` if that record is damaged too, or is another version of the file.
     mutating func replace(_ key: NeedleKey, with bytes: [UInt8]) throws(NeedleError) -> Bool {
         guard let entry = damaged[key] else { return false }
-        let (place, file) = (end, data.file)
+        let place = end
+        let file = data.file
         // A rejected record is later overwritten, or truncated by `complete()`.
         try disk { () throws(DiskError) in try unsafe file.write(bytes.span.bytes, at: place) }
         var cursor = RecordCursor(data, from: place, to: place + UInt64(bytes.count))
@@ -272,7 +275,8 @@ struct CopyCheck {
         var checkpoint = try builder.checkpoint(at: end)
         checkpoint.isDamaged = isReadOnly
         checkpoint.isComplete = true
-        let (file, length) = (data.file, end)
+        let file = data.file
+        let length = end
         try disk { () throws(DiskError) in
             try file.truncate(to: length)
             try file.sync()

@@ -1,5 +1,5 @@
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// Reads a data file that came from another server, and indexes the records that verify.
 ///
@@ -146,7 +146,8 @@ struct CopyScan {
             skipped.unexplained += UInt64(range.count)
         }
         skipped.all += UInt64(range.count)
-        (damageEnd, isAfterUnknownDamage) = (range.upperBound, true)
+        damageEnd = range.upperBound
+        isAfterUnknownDamage = true
     }
 
     /// Looks up the records around `offset`; returns `nil` if the source's index ends before it.
@@ -170,7 +171,8 @@ struct CopyScan {
             places.sort { $0.lowerBound < $1.lowerBound }
             window = wanted
         }
-        var (low, high) = (0, places.count)
+        var low = 0
+        var high = places.count
         while low < high {
             let middle = (low + high) / 2
             if places[middle].lowerBound <= offset { low = middle + 1 } else { high = middle }

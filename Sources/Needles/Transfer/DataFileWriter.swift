@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
+import Platform
 
 /// Writes the data file of a new full replica from records that no other replica has.
 ///
@@ -46,7 +46,8 @@ package struct DataFileWriter {
         if let superBlock { block = try SuperBlock(superBlock, volume: data.volume) }
         block.replication = replication ?? block.replication
         // The records move, as they do in a compaction.
-        (block.revision, block.extraLength) = (block.revision &+ 1, 0)
+        block.revision &+= 1
+        block.extraLength = 0
         data = DataFile(volume: data.volume, file: data.file, superBlock: block)
     }
 
@@ -134,7 +135,8 @@ package struct DataFileWriter {
         }
         // A scan resumes after a gap only at an intact record.
         if gapEnd == end { try terminate() }
-        let (key, cookie) = (record.header.id, record.header.cookie)
+        let key = record.header.id
+        let cookie = record.header.cookie
         if record.isDelete {
             let delete = try data.appendDelete(of: key, cookie: cookie, at: end, time: now)
             appended(nil, length: delete.length, isDamaged: false)

@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import Model
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// Receives a volume's data file, or only its end, into a folder that no volume server uses.
 ///
@@ -36,7 +36,9 @@ package final class DetachedCopy: Sendable {
         on target: any Disk
     ) throws(NeedleError) {
         let paths = VolumePaths(directory: folder, indexDirectory: folder, name: name)
-        (self.paths, self.start, self.target) = (paths, start, target)
+        self.paths = paths
+        self.start = start
+        self.target = target
         (file, rows) = try disk { () throws(DiskError) in
             let file = try target.open(paths.data, target.exists(paths.data) ? .readWrite : .create)
             try file.truncate(to: min(kept, try file.length()))
@@ -111,7 +113,8 @@ package final class DetachedCopy: Sendable {
     package func isSelfContained(
         version: UInt32, each: (NeedleKey) -> Void = { _ in }
     ) throws(NeedleError) -> Bool {
-        let (id, length) = (paths.name.id, try end() - start)
+        let id = paths.name.id
+        let length = try end() - start
         var superBlock = SuperBlock(replication: .single, ttl: .none)
         if start == 0 {
             superBlock = try DataFile(volume: id, opening: file).superBlock
@@ -195,7 +198,8 @@ package final class DetachedCopy: Sendable {
             return loss
         }
         var superBlock = data.superBlock
-        (superBlock.replication, superBlock.ttl) = (replication, ttl)
+        superBlock.replication = replication
+        superBlock.ttl = ttl
         let bytes = superBlock.bytes
         try disk { () throws(DiskError) in
             try unsafe file.write(bytes.span.bytes, at: 0)
@@ -207,7 +211,8 @@ package final class DetachedCopy: Sendable {
 
     /// Returns the checksum of the finished file, without reading it again if possible.
     package func checksum() throws(NeedleError) -> UInt32 {
-        let (data, end) = (try DataFile(volume: paths.name.id, opening: file), try end())
+        let data = try DataFile(volume: paths.name.id, opening: file)
+        let end = try end()
         guard let rest = received.withLock({ $0 }), rest.end == end else {
             return try data.checksum(at: 0, length: end)
         }

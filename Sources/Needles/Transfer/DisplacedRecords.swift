@@ -1,7 +1,7 @@
 package import Model
-internal import Log
-internal import Platform
-internal import Synchronization
+import Log
+import Platform
+import Synchronization
 
 /// Backs up records before they are overwritten or deleted to make a replica match the others.
 ///
@@ -45,9 +45,8 @@ package final class DisplacedRecords: Sendable {
         throws(DiskError)
     {
         let file = if let file = saved.file { file } else { try create(source.superBlock) }
-        let (start, length) = (
-            max(saved.end, UInt64(SuperBlock.length)), source.length(size: entry.size)
-        )
+        let start = max(saved.end, UInt64(SuperBlock.length))
+        let length = source.length(size: entry.size)
         saved.file = file
         // The last record of a data file may be truncated.
         let there = try min(length, source.file.length() - entry.offset)

@@ -1,7 +1,7 @@
-internal import Log
+import Log
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A volume that is being copied from another server.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A verified record received from a replica on another server.
 public struct ReceivedRecord: Sendable {

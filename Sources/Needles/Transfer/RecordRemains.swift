@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The evidence from a damaged record that identifies which version of the file it held.
 package struct RecordRemains: Sendable, Equatable {

@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A handle to the newest record of a file, for sending to another replica.
 ///
@@ -72,10 +72,12 @@ extension Volume {
         -> StoredRecord.Lookup
     {
         var record = record
-        let (data, entry) = (record.data, record.entry)
+        let data = record.data
+        let entry = record.entry
         switch try verdict(key, entry, in: data, bytes: record.loaded) {
         case .intact(let needle):
-            (record.appendTime, record.checksum) = (needle.appendedAtNanoseconds, needle.checksum)
+            record.appendTime = needle.appendedAtNanoseconds
+            record.checksum = needle.checksum
             return isDisposable(needle) ? .absent : .intact(record)
         case .damaged(let damage):
             noteDamage(key, damage, in: data)

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Receives a companion file: a file with a volume's base name, such as `3.notes`.
 ///

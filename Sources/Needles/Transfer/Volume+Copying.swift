@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Platform
-internal import Synchronization
+import Bytes
+import Platform
+import Synchronization
 
 /// A point-in-time view of a data file, for copying a volume.
 ///

@@ -1,6 +1,6 @@
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// The content of the `.note` file that marks a volume being received file by file.

@@ -1,6 +1,6 @@
-internal import Model
-internal import Platform
-internal import Synchronization
+import Model
+import Platform
+import Synchronization
 
 extension VolumeStore {
     /// Starts to receive a copy that will replace the mounted replica `older`.
@@ -68,7 +68,8 @@ extension VolumeStore {
             newer.close()
             throw error
         }
-        let (number, name) = (Int(older.diskID), older.paths.name)
+        let number = Int(older.diskID)
+        let name = older.paths.name
         table.state.withLock { $0.slots[name.id] = .opening(directory: number, name) }
         newer.close()
         older.close()

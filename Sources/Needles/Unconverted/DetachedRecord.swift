@@ -1,6 +1,6 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
+import Platform
 
 /// A record of a data file that no ``Volume`` has open, such as one in SeaweedFS's shards.
 ///

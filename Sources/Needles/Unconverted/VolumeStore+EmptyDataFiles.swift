@@ -1,6 +1,6 @@
-internal import Log
-internal import Model
-internal import Platform
+import Log
+import Model
+import Platform
 
 extension VolumeStore {
     /// Removes the data files without records that would hide SeaweedFS's shards of their volumes.
@@ -15,7 +15,8 @@ extension VolumeStore {
             .subtracting(names.filter { $0.kind.freeze != nil }.map(\.volume))
         return found.filter { number, name in
             guard encoded.contains(name) else { return true }
-            let (paths, disk) = (configuration.paths(number, name), configuration.disk)
+            let paths = configuration.paths(number, name)
+            let disk = configuration.disk
             guard let length = try? disk.open(paths.data, .read).length(),
                 length <= SuperBlock.length, let bytes = try? disk.readFile(paths.data)
             else { return true }

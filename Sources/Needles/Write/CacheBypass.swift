@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Decides which large files are written with direct I/O, and provides the buffers for it.
 ///
@@ -48,7 +48,8 @@ final class CacheBypass: Sendable {
     /// How copies, compactions and shards are written, which no client is about to read.
     var bulkPolicy: BulkWriter.Policy {
         var policy = BulkWriter.Policy()
-        (policy.cachedBytes, policy.geometry) = (sizes.cachedSpoolBytes, sizes.geometry)
+        policy.cachedBytes = sizes.cachedSpoolBytes
+        policy.geometry = sizes.geometry
         return policy
     }
 

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 extension CommitBatch {
     /// The state of a needle after the batch.

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Synchronization
+import Bytes
+import Model
+import Synchronization
 
 /// Checks of a change against the existing needle of its key.
 extension CommitBatch {

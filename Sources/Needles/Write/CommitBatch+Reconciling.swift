@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 extension CommitBatch {
     /// The maximum time, in nanoseconds, by which another replica's append time may be ahead of the
@@ -64,7 +64,8 @@ extension CommitBatch {
     private mutating func appendLost(
         _ key: NeedleKey, cookie: UInt32, _ fingerprint: UInt64, replacing old: IndexEntry?
     ) throws(NeedleError) {
-        let (offset, now) = (position, nextTime(volume.environment.now()))
+        let offset = position
+        let now = nextTime(volume.environment.now())
         try checkRoom(offset, Volume.recordOverhead)
         let size = Record.encodeLost(
             key: key, cookie: cookie, fingerprint: fingerprint, version: data.version, now: now,

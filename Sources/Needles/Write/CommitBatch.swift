@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Metrics
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Metrics
+import Model
+import Platform
+import Synchronization
 
 /// A group commit: writes and deletes that share one append and one sync.
 ///
@@ -63,7 +63,8 @@ struct CommitBatch: ~Copyable {
         self.volume = volume
         // Separate variables are cheaper than a returned tuple, which the runtime would copy.
         var readOnly: WriteRestrictions.Restriction?
-        var (end, lastRecord) = (UInt64(0), UInt64(0))
+        var end = UInt64(0)
+        var lastRecord = UInt64(0)
         var counts = Counts()
         var tally: DigestTally?
         generation = volume.state.withLock { state in
@@ -465,7 +466,8 @@ struct CommitBatch: ~Copyable {
             },
             "a batch starts where the last one ended")
         // Capture fields individually, so that the closure does not copy the whole batch.
-        let (end, isDirty) = (position, !mustSync)
+        let end = position
+        let isDirty = !mustSync
         let (isDamageChanged, isDigestLost) = volume.state.withLock {
             [staged, lastRecord, counts, tally, lost] state in
             staged.forEach { state.recent.set($0, $1.entry) }

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Model
+import Platform
+import Synchronization
 
 /// Queues the operations of one volume, and commits them in batches on one thread at a time.
 ///
@@ -180,7 +180,8 @@ struct Committer: ~Copyable, Sendable {
             for operation in operations { refuse(operation, error, for: volume) }
             return
         }
-        var (bytes, hasDeletes) = (UInt64(operations.count) * Volume.recordOverhead, false)
+        var bytes = UInt64(operations.count) * Volume.recordOverhead
+        var hasDeletes = false
         for operation in operations {
             if let length = operation.dataLength { bytes += length } else { hasDeletes = true }
         }

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A value that one thread waits for and another provides.
 final class Completion<Value: Sendable>: Sendable {

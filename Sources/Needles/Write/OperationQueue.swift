@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Model
+import Bytes
+import Model
 
 /// Writes and deletes that wait for the commit thread.
 struct OperationQueue {

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// Preallocates zeros after the last record, to speed up a series of small synced batches.
 ///

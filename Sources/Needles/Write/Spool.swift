@@ -1,6 +1,6 @@
 public import Bytes
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// An unnamed temporary file in the volume's directory, for an upload too large for memory.
 ///

@@ -1,6 +1,6 @@
-internal import Model
-internal import Platform
-internal import Synchronization
+import Model
+import Platform
+import Synchronization
 
 /// How strictly changes are blocked while a volume moves to another server.
 public enum VolumeHold: UInt8, Sendable, Comparable {

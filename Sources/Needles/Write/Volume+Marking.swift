@@ -1,6 +1,6 @@
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension Volume {
     /// Marks the volume read-only, or writable if `reason` is `nil`.

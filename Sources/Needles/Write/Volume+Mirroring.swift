@@ -1,6 +1,6 @@
 package import Bytes
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// The reads and writes with which a volume follows one on another site.
 extension Volume {
@@ -50,7 +50,8 @@ extension Volume {
         let (generation, end) = state.withLock { ($0.generation, $0.end) }
         let data = generation.data
         guard generation.number == file, offset >= data.firstLocalRecord else { return nil }
-        var (reader, position) = (HeaderReader(data: data, length: end), offset)
+        var reader = HeaderReader(data: data, length: end)
+        var position = offset
         var states: [NeedleKey: KeyState] = [:]
         for _ in 0..<limit where position < end {
             guard let header = try? reader.header(at: position), header.isPlausible,

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Log
-internal import Model
-internal import Platform
-internal import Synchronization
+import Bytes
+import Log
+import Model
+import Platform
+import Synchronization
 
 extension Volume {
     /// Work that is deferred until a volume's first change, so that reading modifies nothing.

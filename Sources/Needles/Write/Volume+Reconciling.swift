@@ -1,5 +1,5 @@
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// A change that makes a replica equal to another one.
 package enum ReconciledChange: Sendable {
@@ -37,7 +37,8 @@ extension Volume {
         var needsCheckpoint = false
         repeat {
             // Commit one batch at a time, so that client writes are not starved.
-            var (count, bytes) = (0, 0)
+            var count = 0
+            var bytes = 0
             while count < rest.count, bytes < CommitBatch.bytes {
                 bytes += rest[rest.startIndex + count].bytes
                 count += 1
@@ -65,7 +66,8 @@ extension Volume {
     {
         let copies = copies.map { (change: $0.change.withChecksum, ifState: $0.ifState) }
         let count = try exclusively { () throws(NeedleError) in
-            var (changes, replaced) = ([ReconciledChange](), [KeyState]())
+            var changes = [ReconciledChange]()
+            var replaced = [KeyState]()
             for copy in copies where try self.keyState(copy.change.key) == copy.ifState {
                 changes.append(copy.change)
                 replaced.append(copy.ifState)

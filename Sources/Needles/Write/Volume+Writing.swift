@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 public import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 extension Volume {
     /// Queues a write.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Why a volume refuses writes.
 ///

@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Glibc
+import Platform
+import Synchronization
 
 /// Decides how long verified bytes may be sent from the page cache without verifying them again.
 ///

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Holds a running server's access policy, which is replaced when security settings are reloaded.
 public final class AccessControl: Sendable {

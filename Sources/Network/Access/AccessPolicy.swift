@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 public import Sockets
 
 /// The authorization rules of a master or volume server.

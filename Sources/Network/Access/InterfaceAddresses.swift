@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A cache of this machine's IP addresses, which are too slow to list for every request.
 enum InterfaceAddresses {

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Tracks callers that failed an access check, for status reports and to rate-limit logging.
 public final class RecentCallers: Sendable {

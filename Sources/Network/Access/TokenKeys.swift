@@ -1,5 +1,5 @@
-internal import Digests
-internal import FoundationEssentials
+import Digests
+import FoundationEssentials
 
 /// A set of keys that sign and verify JSON Web Tokens, each of which grants access to one file.
 ///

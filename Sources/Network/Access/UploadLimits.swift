@@ -9,7 +9,8 @@ package struct UploadLimits: Sendable, Equatable {
     package var types: [String]?
 
     package init(maxBytes: UInt64? = nil, types: [String]? = nil) {
-        (self.maxBytes, self.types) = (maxBytes, types)
+        self.maxBytes = maxBytes
+        self.types = types
     }
 
     /// Returns whether `text` is a content type without parameters, or a pattern such as `image/*`.

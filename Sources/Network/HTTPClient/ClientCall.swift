@@ -1,6 +1,6 @@
 public import Bytes
 public import HTTPServer
-internal import Sockets
+import Sockets
 
 /// An HTTP request in flight, including its retry and redirects; confined to its event loop.
 public final class ClientCall: BodySink {
@@ -89,7 +89,8 @@ public final class ClientCall: BodySink {
     /// Ends the request body.
     public func end() {
         guard !isOver else { return }
-        (hasEnded, awaitsClient) = (true, false)
+        hasEnded = true
+        awaitsClient = false
         touch()
         if let connection { sendEnd(over: connection) }
     }

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import HTTPServer
-internal import Sockets
+import Bytes
+import HTTPServer
+import Sockets
 
 /// An HTTP/1.1 connection with at most one request in flight, confined to its event loop.
 final class ClientConnection: ConnectionEvents {

@@ -1,6 +1,6 @@
-internal import HTTPServer
-internal import Model
-internal import Sockets
+import HTTPServer
+import Model
+import Sockets
 
 /// The pool of HTTP connections of one event loop, confined to that loop.
 final class ClientPool {
@@ -174,7 +174,8 @@ final class ClientPool {
         isShutDown = true
         sweeper?.cancel()
         sweeper = nil
-        let (lanes, active) = (lanes, active)
+        let lanes = lanes
+        let active = active
         self.lanes = [:]
         for lane in lanes.values {
             for call in lane.waiting { call.fail(.cancelled(call.address)) }

@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 public import Sockets
 
 /// An HTTP/1.1 client with persistent connections.
@@ -52,7 +52,8 @@ public final class HTTPClient: Sendable {
         pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
         clientPools = PerLoop(loops) {
             var own = limits
-            (own.connections, own.waiting) = (limits.clientConnections, limits.clientsWaiting)
+            own.connections = limits.clientConnections
+            own.waiting = limits.clientsWaiting
             return ClientPool(loop: $0, limits: own, tls: tls)
         }
     }

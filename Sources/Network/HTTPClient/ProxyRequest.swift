@@ -1,6 +1,6 @@
 package import Bytes
 package import HTTPServer
-internal import Sockets
+import Sockets
 
 /// Relays a client's request to one upstream server, with back-pressure in both directions.
 ///

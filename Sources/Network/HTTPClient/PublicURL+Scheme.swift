@@ -1,5 +1,5 @@
 public import Model
-internal import Sockets
+import Sockets
 
 extension PublicURL {
     /// Parses the address of a server in the cluster.

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import HTTPServer
-internal import Model
-internal import Sockets
+import Bytes
+import HTTPServer
+import Model
+import Sockets
 
 extension ClientRequest {
     /// Returns the request that follows a redirect, or `nil` if the response is final.

@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 import HTTPServer
 
 /// The status and headers of a response.

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import HTTPServer
+import Bytes
+import HTTPServer
 
 /// Relays an upstream response body to a client, reading only as fast as the client does.
 ///

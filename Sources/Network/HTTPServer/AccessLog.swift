@@ -1,7 +1,7 @@
-internal import Glibc
+import Glibc
 public import Log
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// The file to which a process's HTTP servers write a line for each request.
 ///
@@ -53,7 +53,8 @@ extension AccessLog {
         private let isTorn = Atomic(false)
 
         init(path: String, logger: Logger) throws(AccessLogError) {
-            (self.path, self.logger) = (path, logger)
+            self.path = path
+            self.logger = logger
             descriptor = Atomic(try File.open(path))
         }
 
@@ -85,7 +86,8 @@ extension AccessLog {
         @Sendable func write(_ lines: [UInt8]) {
             let newline = UInt8(ascii: "\n")
             let bytes = isTorn.load(ordering: .relaxed) ? [newline] + lines : lines
-            var (written, code) = (0, CInt?.none)
+            var written = 0
+            var code = CInt?.none
             while written < bytes.count, code == nil {
                 // A pipe keeps a write of whole lines together only up to this size. The server's
                 // own log may share the pipe.

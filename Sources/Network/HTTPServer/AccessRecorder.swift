@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Log
-internal import Platform
+import Bytes
+import Log
+import Platform
 
 /// Formats the access log lines of one event loop, and hands them over in batches.
 ///
@@ -37,7 +37,8 @@ final class AccessRecorder {
         if now != second { open(now) }
         let (seconds, rest) = (entry.start.nanoseconds / 1000).quotientAndRemainder(
             dividingBy: 1_000_000)
-        let (opening, client) = (opening, connection.loggedClient)
+        let opening = opening
+        let client = connection.loggedClient
         let size =
             Self.fixedBytes + opening.readableBytes + client.readableBytes
             + (entry.request?.layout.methodRange.count ?? 0) + 3 * Self.pathLimit

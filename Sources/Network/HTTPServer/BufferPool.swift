@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 
 /// A pool for one event loop that reuses a buffer once all other references to it are gone.
 ///

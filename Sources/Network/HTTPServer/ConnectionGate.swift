@@ -1,7 +1,7 @@
-internal import Log
-internal import Platform
-internal import Sockets
-internal import Synchronization
+import Log
+import Platform
+import Sockets
+import Synchronization
 
 /// Admits new connections and attaches a `ConnectionHandler` to each.
 ///

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Sockets
+import Bytes
+import Sockets
 
 /// Delivers a request body to its ``BodyReader``, which collects, streams or discards the bytes.
 extension ConnectionHandler {
@@ -49,7 +49,8 @@ extension ConnectionHandler {
         guard isCurrent(id), case .waiting = reader, case .length(let length) = framing,
             length <= BufferPool.smallBytes, let body = pending.readSlice(length: Int(length))
         else { return nil }
-        (framing, bodyReceived) = (.complete, length)
+        framing = .complete
+        bodyReceived = length
         reader = .discard
         return shared.copyBody(body)
     }
@@ -271,7 +272,8 @@ extension ConnectionHandler {
             return
         }
         let arrived = isFilling ? connection.endFill() : collected
-        (collected, isFilling) = (ByteBuffer(), false)
+        collected = ByteBuffer()
+        isFilling = false
         let sink = makeSink()
         reader = .stream(sink)
         if arrived.readableBytes > 0 { sink.receive(arrived) }

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
-internal import Platform
-internal import Sockets
+import Bytes
+import Log
+import Platform
+import Sockets
 
 /// Parses request heads (request line and headers), starts requests and enforces timeouts.
 extension ConnectionHandler {
@@ -113,7 +113,9 @@ extension ConnectionHandler {
 
     @inline(never)
     private func startLogging(_ request: HTTPRequest?) {
-        (unlogged, responseBytes, bodyReceived) = (AccessRecorder.Entry(request: request), 0, 0)
+        unlogged = AccessRecorder.Entry(request: request)
+        responseBytes = 0
+        bodyReceived = 0
     }
 
     private func startExchange() {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Platform
-internal import Sockets
+import Bytes
+import Platform
+import Sockets
 
 /// Writes responses: the head (status line and headers), followed by the body.
 extension ConnectionHandler {

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
-internal import Platform
-internal import Sockets
+import Bytes
+import Log
+import Platform
+import Sockets
 
 /// The HTTP/1.1 state machine of one connection.
 ///

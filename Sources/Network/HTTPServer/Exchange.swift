@@ -22,7 +22,8 @@ public final class Exchange: @unchecked Sendable {
 
     deinit {
         guard !hasResponded else { return }
-        let (connection, id) = (connection, id)
+        let connection = connection
+        let id = id
         connection.loop.execute { connection.abandon(id) }
     }
 
@@ -30,7 +31,8 @@ public final class Exchange: @unchecked Sendable {
     func begin(_ connection: ConnectionHandler, _ id: UInt64) {
         if connection !== self.connection { self.connection = connection }
         self.id = id
-        (hasResponded, wasDelayed) = (false, false)
+        hasResponded = false
+        wasDelayed = false
     }
 
     /// Ends the exchange and returns true if the handler did not respond.

@@ -1,6 +1,6 @@
 public import Log
 public import Sockets
-internal import Synchronization
+import Synchronization
 
 /// Handles HTTP requests.
 ///

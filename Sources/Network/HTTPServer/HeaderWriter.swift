@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 
 /// Writes header lines straight into the outgoing buffer.
 ///

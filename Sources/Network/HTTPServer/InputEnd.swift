@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// A thread-safe flag that is set when the client disconnects or half-closes the connection.
 ///

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Log
-internal import Metrics
-internal import Sockets
+import Bytes
+import Log
+import Metrics
+import Sockets
 
 /// The clock, date, buffer pools and timers that the connections of one event loop share.
 ///
@@ -64,7 +64,8 @@ final class LoopContext {
         self.logger = logger
         self.takeover = takeover
         self.identity = identity
-        (self.proxies, self.meter) = (proxies, meter)
+        self.proxies = proxies
+        self.meter = meter
         counter = isMeasured ? TrafficCounter() : nil
         recorder = accessLog.map(AccessRecorder.init)
         self.wallClock = wallClock

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Log
-internal import Sockets
+import Bytes
+import Log
+import Sockets
 
 /// The unsent part of the body that a ``ResponsePump`` sends.
 enum PumpContent {

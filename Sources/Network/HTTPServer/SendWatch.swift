@@ -36,7 +36,8 @@ struct SendWatch {
             let new = min(acknowledged - self.acknowledged, SendWatch.creditedBytes)
             readBy = min(max(readBy, now) + time(new), now + time(SendWatch.creditedBytes))
         }
-        (self.unsent, self.acknowledged) = (unsent, acknowledged)
+        self.unsent = unsent
+        self.acknowledged = acknowledged
         let pause =
             isRelayed ? SendWatch.relayTimeout : max(limits.idleTimeout, limits.stallTimeout)
         return now - max(lastProgress, moved, readBy) >= pause

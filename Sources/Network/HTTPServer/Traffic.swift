@@ -1,5 +1,5 @@
 public import Metrics
-internal import Sockets
+import Sockets
 
 /// A snapshot of a server's statistics on completed and in-flight requests.
 public struct Traffic: Sendable {

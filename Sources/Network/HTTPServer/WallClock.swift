@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 /// Returns the current Unix time from the clock that also timestamps stored files.
 ///

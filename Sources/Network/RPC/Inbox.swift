@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// A thread-safe queue of a call's received messages, with flow control.
 final class Inbox: Sendable {
@@ -41,7 +41,10 @@ final class Inbox: Sendable {
     /// Ends the queue after the messages that it has; only the first call counts.
     func finish(_ error: (any Error)? = nil) {
         state.withLock { state in
-            if !state.isFinished { (state.isFinished, state.error) = (true, error) }
+            if !state.isFinished {
+                state.isFinished = true
+                state.error = error
+            }
             return state.reader.take()
         }?.resume()
     }

@@ -1,6 +1,6 @@
-internal import Model
-internal import Sockets
-internal import Synchronization
+import Model
+import Sockets
+import Synchronization
 
 /// Resolves server names in advance, so that a first connection can succeed during a DNS outage.
 package final class NamePrefetch: Sendable {

@@ -1,5 +1,5 @@
-internal import Synchronization
-internal import WireMessages
+import Synchronization
+import WireMessages
 
 /// A thread-safe queue of a call's outgoing messages.
 ///

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import HTTPClient
-internal import HTTPServer
-internal import Platform
-internal import Sockets
-internal import Synchronization
+import Bytes
+import HTTPClient
+import HTTPServer
+import Platform
+import Sockets
+import Synchronization
 
 /// One HTTP exchange on an event loop, for which another thread waits.
 final class BlockingCall: ResponseReceiver, Sendable {
@@ -24,7 +24,8 @@ final class BlockingCall: ResponseReceiver, Sendable {
     private let finished = Semaphore()
 
     init(to address: String, responseLimit: Int) {
-        (self.address, limit) = (address, max(responseLimit, Self.errorBytes))
+        self.address = address
+        limit = max(responseLimit, Self.errorBytes)
     }
 
     /// Sends a request, and fails after `timeout` without progress, or once `isCancelled`.

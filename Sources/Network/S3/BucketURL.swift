@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The address of a bucket, with its name in either the host or the path.
 package struct BucketURL: Sendable, Equatable, CustomStringConvertible {
@@ -15,7 +15,9 @@ package struct BucketURL: Sendable, Equatable, CustomStringConvertible {
         let isSecure = match.1.count == 5
         guard let server = HostPort(match.2.lowercased() + (match.3 ?? (isSecure ? ":443" : ":80")))
         else { return nil }
-        (self.isSecure, self.server, path) = (isSecure, server, String(match.4 ?? ""))
+        self.isSecure = isSecure
+        self.server = server
+        path = String(match.4 ?? "")
     }
 
     /// The `Host` header, without a default port, because proxies drop that and so break the signature.

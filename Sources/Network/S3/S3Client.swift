@@ -1,5 +1,5 @@
-internal import Digests
-internal import HTTPClient
+import Digests
+import HTTPClient
 package import Model
 package import Sockets
 
@@ -14,10 +14,13 @@ package struct S3Settings: Sendable {
     package init(
         url: BucketURL, signer: Signer, storageClass: String? = nil, authorities: PEMFile? = nil
     ) throws(TLSError) {
-        (self.url, self.signer, self.storageClass) = (url, signer, storageClass)
+        self.url = url
+        self.signer = signer
+        self.storageClass = storageClass
         var options = TLSOptions(
             side: .client, identity: nil, trust: authorities.map { .authorities($0) } ?? .system)
-        (options.verifiesHost, options.plaintextRemedy) = (true, "check tier.url")
+        options.verifiesHost = true
+        options.plaintextRemedy = "check tier.url"
         tls = url.isSecure ? try TLSContext(options) : nil
     }
 }
@@ -58,7 +61,8 @@ package struct S3Client: ObjectStore {
     package func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
         throws(ObjectError)
     {
-        let (count, end) = (buffer.count, offset + UInt64(buffer.count))
+        let count = buffer.count
+        let end = offset + UInt64(buffer.count)
         let request = S3Request(
             method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(end - 1)"],
             responseLimit: count)

@@ -1,12 +1,14 @@
-internal import Model
+import Model
 
 /// Finds elements in the flat XML that stores answer with.
 private struct Element {
     let bytes: ArraySlice<UInt8>
 
     func all(_ name: String) -> [Element] {
-        let (open, close) = (Array("<\(name)>".utf8), Array("</\(name)>".utf8))
-        var (found, start) = ([Element](), Int?.none)
+        let open = Array("<\(name)>".utf8)
+        let close = Array("</\(name)>".utf8)
+        var found = [Element]()
+        var start = Int?.none
         for index in bytes.indices where bytes[index] == UInt8(ascii: "<") {
             if bytes[index...].starts(with: open) { start = index + open.count }
             if bytes[index...].starts(with: close), let first = start.take() {

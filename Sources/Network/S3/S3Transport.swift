@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Glibc
-internal import HTTPClient
-internal import Model
-internal import Platform
-internal import Sockets
-internal import Synchronization
+import Bytes
+import Glibc
+import HTTPClient
+import Model
+import Platform
+import Sockets
+import Synchronization
 
 /// Sends signed requests with the current settings, and decides how long to keep trying.
 final class S3Transport: Sendable {
@@ -46,7 +46,8 @@ final class S3Transport: Sendable {
 
     func apply(_ settings: S3Settings?) {
         state.withLock { state in
-            (state.settings, state.silence) = (settings, nil)
+            state.settings = settings
+            state.silence = nil
             guard let settings else { return }
             tls.apply(settings.tls.map { .required($0) } ?? .plaintext)
             state.client = state.client ?? HTTPClient(loops: Self.loops, tls: tls)
@@ -61,7 +62,8 @@ final class S3Transport: Sendable {
         accept: (BlockingCall.Response, BucketURL) throws(ObjectError) -> Value
     ) throws(ObjectError) -> Value {
         let deadline = ContinuousClock.now + patience.total
-        var (tries, pause) = (0, Duration.milliseconds(100))
+        var tries = 0
+        var pause = Duration.milliseconds(100)
         func isOver() -> Bool { state.withLock { $0.isClosed } || isCancelled() }
         while true {
             do throws(ObjectError) {
@@ -73,7 +75,8 @@ final class S3Transport: Sendable {
             } catch {
                 state.withLock { $0.traffic.failures += 1 }
                 let next = ContinuousClock.now + pause * Double.random(in: 0.5...1)
-                (tries, pause) = (tries + 1, min(pause * 4, .seconds(10)))
+                tries += 1
+                pause = min(pause * 4, .seconds(10))
                 guard error.kind == .unavailable, tries < patience.tries, next < deadline else {
                     throw error
                 }
@@ -99,7 +102,8 @@ final class S3Transport: Sendable {
             return (settings, client)
         }
         defer { state.withLock { $0.waiting -= 1 } }
-        let (url, began) = (settings.url, ContinuousClock.now)
+        let url = settings.url
+        let began = ContinuousClock.now
         var (target, headers) = settings.signer.sign(request, for: url, at: Int(WallClock.seconds))
         if request.method == "PUT" { headers.append(("content-length", "\(request.body.count)")) }
         do throws(ClientError) {
@@ -111,7 +115,8 @@ final class S3Transport: Sendable {
                 timeout: patience.silence, with: client, on: Self.loops.next()
             ) { isOver() || ContinuousClock.now - began > patience.transfer }
             state.withLock { state in
-                (state.answeredAt, state.silence) = (.now, nil)
+                state.answeredAt = .now
+                state.silence = nil
                 state.traffic.uploadedBytes += UInt64(request.body.count)
                 state.traffic.downloadedBytes += UInt64(response.body.count)
             }

@@ -1,5 +1,5 @@
-internal import Digests
-internal import Glibc
+import Digests
+import Glibc
 
 /// One request to a bucket.
 struct S3Request: Sendable {
@@ -21,9 +21,10 @@ package struct Signer: Sendable, CustomReflectable {
 
     package init(region: String, accessKey: String, secretKey: String, sessionToken: String? = nil)
     {
-        (self.region, self.accessKey, self.secretKey, self.sessionToken) = (
-            region, accessKey, secretKey, sessionToken
-        )
+        self.region = region
+        self.accessKey = accessKey
+        self.secretKey = secretKey
+        self.sessionToken = sessionToken
     }
 
     /// Keeps interpolation and `dump` from printing the keys.
@@ -44,8 +45,10 @@ package struct Signer: Sendable, CustomReflectable {
         let content = Self.hex(HashFunction.sha256.digest(request.body))
 
         var all = request.headers
-        (all["host"], all["x-amz-date"]) = (url.host, time)
-        (all["x-amz-content-sha256"], all["x-amz-security-token"]) = (content, sessionToken)
+        all["host"] = url.host
+        all["x-amz-date"] = time
+        all["x-amz-content-sha256"] = content
+        all["x-amz-security-token"] = sessionToken
         let headers = all.sorted { $0.key < $1.key }.map { (name: $0, value: $1) }
         let names = headers.map(\.name).joined(separator: ";")
         let canonical = [

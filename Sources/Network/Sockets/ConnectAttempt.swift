@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 public import Platform
 
 extension Loop {
@@ -195,7 +195,9 @@ private final class ConnectAttempt {
         limit?.cancel()
         next?.cancel()
         nextLookup?.cancel()
-        (limit, next, nextLookup) = (nil, nil, nil)
+        limit = nil
+        next = nil
+        nextLookup = nil
         for descriptor in underWay {
             loop.unwatch(descriptor)
             close(descriptor)

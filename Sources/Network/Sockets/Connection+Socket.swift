@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 
 /// The system calls of a connection, which a `ScriptedSocket` replaces in tests.
 extension Connection {

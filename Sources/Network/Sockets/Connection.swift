@@ -1,6 +1,6 @@
 public import Bytes
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 package import Platform
 
 /// A TCP connection, with or without TLS.

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// An IPv4 or IPv6 address; an IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4.
 public struct IPAddress: Sendable, Hashable {

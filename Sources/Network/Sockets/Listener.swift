@@ -1,7 +1,7 @@
-internal import CPosix
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import CPosix
+import Glibc
+import Platform
+import Synchronization
 
 /// Accepts TCP connections on a port.
 ///

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Binds the sockets of a listener: one for each local address of a host, all on one port.
 enum ListeningSockets {
@@ -49,7 +49,8 @@ enum ListeningSockets {
             address.family,
             CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
         guard descriptor >= 0 else { throw SocketError(code: errno) }
-        var (on, off) = (CInt(1), CInt(0))
+        var on = CInt(1)
+        var off = CInt(0)
         let size = socklen_t(MemoryLayout<CInt>.size)
         _ = unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, size)
         if address.family == AF_INET6 {

@@ -1,6 +1,6 @@
-internal import CPosix
-internal import Glibc
-internal import Synchronization
+import CPosix
+import Glibc
+import Synchronization
 
 /// The main loop, of which each iteration is called a turn.
 extension Loop {

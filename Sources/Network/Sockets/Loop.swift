@@ -1,8 +1,8 @@
-internal import Bytes
-internal import CPosix
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Bytes
+import CPosix
+import Glibc
+import Platform
+import Synchronization
 
 /// An event loop: one thread that polls sockets with epoll and runs their callbacks.
 ///

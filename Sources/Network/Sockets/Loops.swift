@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A group of event loops, each with its own thread.
 public final class Loops: Sendable {

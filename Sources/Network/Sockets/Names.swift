@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The system's functions for host names and numeric addresses.
 enum Names {

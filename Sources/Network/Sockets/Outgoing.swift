@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CPosix
-internal import Glibc
+import Bytes
+import CPosix
+import Glibc
 
 /// A byte range of an open file.
 public struct FileSlice {

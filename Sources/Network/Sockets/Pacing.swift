@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Disables the packet pacing of BBR congestion control for loopback connections.
 ///

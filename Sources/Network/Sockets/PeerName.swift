@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The IP address and port of one end of a connection, stored without heap allocation.
 struct PeerName: Sendable {
@@ -49,7 +49,8 @@ struct PeerName: Sendable {
 
     /// The address in standard notation, or an empty string if it is unknown.
     var text: String {
-        let (high, low) = (address.high, address.low)
+        let high = address.high
+        let low = address.low
         if address.isIPv4 {
             return (0..<4).map { "\((low >> (24 - 8 * UInt64($0))) & 255)" }.joined(separator: ".")
         }

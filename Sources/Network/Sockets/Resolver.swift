@@ -1,5 +1,5 @@
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A thread-safe, caching DNS resolver.
 ///
@@ -159,7 +159,9 @@ public final class Resolver: Sendable {
             }
             let waiters = entry.waiters
             entry.wasSlow = now - (entry.startedAt ?? now) > Resolver.grace
-            (entry.startedAt, entry.finishedAt, entry.waiters) = (nil, now, [])
+            entry.startedAt = nil
+            entry.finishedAt = now
+            entry.waiters = []
             state.running -= 1
             return (entry.response, waiters)
         }

@@ -1,6 +1,6 @@
-internal import CPosix
-internal import Glibc
-internal import Synchronization
+import CPosix
+import Glibc
+import Synchronization
 
 /// A mock socket that lets a test control the result of each receive and send call.
 ///

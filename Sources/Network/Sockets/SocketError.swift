@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// An error from a socket, a DNS lookup or TLS.
 public struct SocketError: Error, Sendable, Equatable, CustomStringConvertible {

@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Glibc
+import Platform
+import Synchronization
 
 /// The local address that outgoing connections of this process come from.
 ///
@@ -60,7 +60,8 @@ public enum SourceAddress {
     /// source address.
     static func bind(_ descriptor: CInt, to source: SocketAddress) {
         // IP_BIND_ADDRESS_NO_PORT lets `connect` pick the port, so destinations can share ports.
-        let (noPort, size) = (CInt(24), socklen_t(MemoryLayout<CInt>.size))
+        let noPort = CInt(24)
+        let size = socklen_t(MemoryLayout<CInt>.size)
         var on = CInt(1)
         _ = unsafe setsockopt(descriptor, CInt(IPPROTO_IP), noPort, &on, size)
         _ = unsafe source.withAddress { unsafe Glibc.bind(descriptor, $0, $1) }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 package import WireMessages
 

@@ -1,7 +1,7 @@
 package import Model
-internal import RPC
+import RPC
 package import ReplicaControl
-internal import WireMessages
+import WireMessages
 
 extension PeerChannels {
     /// Streams the `.idx` entries of a replica on any weed or SeaweedFS server to `body`.

@@ -48,10 +48,19 @@ extension VolumeServerPb_ReadReplicaRequest {
             query = 5
             encodingID = encoding
             offset = start
-        case .sections(let range): (query, ranges) = (6, [KeyRange(range, ReplicaDigest())])
-        case .digests(let all): (query, ranges) = (7, all.map { KeyRange($0, ReplicaDigest()) })
-        case .states(let wanted): (query, keys) = (8, wanted)
-        case .changes(let position): (query, file, offset) = (9, position.file, position.offset)
+        case .sections(let range):
+            query = 6
+            ranges = [KeyRange(range, ReplicaDigest())]
+        case .digests(let all):
+            query = 7
+            ranges = all.map { KeyRange($0, ReplicaDigest()) }
+        case .states(let wanted):
+            query = 8
+            keys = wanted
+        case .changes(let position):
+            query = 9
+            file = position.file
+            offset = position.offset
         }
     }
 
@@ -84,7 +93,10 @@ extension VolumeServerPb_ReadReplicaRequest {
 extension VolumeServerPb_ReadReplicaRequest.KeyRange {
     fileprivate init(_ keys: ClosedRange<NeedleKey>, _ digest: ReplicaDigest) {
         self.init()
-        (first, last, sum, files) = (keys.lowerBound, keys.upperBound, digest.sum, digest.files)
+        first = keys.lowerBound
+        last = keys.upperBound
+        sum = digest.sum
+        files = digest.files
     }
 
     fileprivate var decoded: RangeDigest? {
@@ -95,11 +107,13 @@ extension VolumeServerPb_ReadReplicaRequest.KeyRange {
 extension VolumeServerPb_ReadReplicaResponse.Piece {
     init(_ piece: PeerReadReply.Piece) {
         self.init()
-        (key, condition, version) = (
-            piece.key, UInt32(piece.condition.rawValue), UInt32(piece.version)
-        )
-        (length, stamp) = (piece.length, piece.appendTime)
-        (content, checksums) = (piece.bytes, piece.checksums)
+        key = piece.key
+        condition = UInt32(piece.condition.rawValue)
+        version = UInt32(piece.version)
+        length = piece.length
+        stamp = piece.appendTime
+        content = piece.bytes
+        checksums = piece.checksums
     }
 
     /// The piece, or `nil` if its condition is unknown.
@@ -107,8 +121,10 @@ extension VolumeServerPb_ReadReplicaResponse.Piece {
         guard let known = PeerReadReply.Piece.Condition(message: condition) else { return nil }
         var piece = PeerReadReply.Piece(key: key, condition: known)
         piece.version = UInt8(clamping: version)
-        (piece.appendTime, piece.length) = (stamp, length)
-        (piece.bytes, piece.checksums) = (content, checksums)
+        piece.appendTime = stamp
+        piece.length = length
+        piece.bytes = content
+        piece.checksums = checksums
         return piece
     }
 }
@@ -138,8 +154,12 @@ extension VolumeServerPb_ReadReplicaResponse {
         }
         pieces = reply.pieces.map(Piece.init)
         ranges = reply.ranges.map { .init($0.keys, $0.digest) }
-        if let end = reply.end { (file, offset) = (end.file, end.offset) }
-        (clock, currentMicros) = (reply.clock, reply.currentFor.micros)
+        if let end = reply.end {
+            file = end.file
+            offset = end.offset
+        }
+        clock = reply.clock
+        currentMicros = reply.currentFor.micros
         tombstoneMicros = reply.keepsTombstonesFor.micros
     }
 
@@ -157,7 +177,8 @@ extension VolumeServerPb_ReadReplicaResponse {
                 key: $0.key, fingerprint: $0.fingerprint, appendTime: $0.stamp,
                 isDeleted: $0.isDeleted,
                 isDamaged: $0.isDamaged, followsGaps: $0.followsGaps)
-            (key.cookie, key.lastSecond) = ($0.hasCookie ? $0.cookie : nil, $0.lastSecond)
+            key.cookie = $0.hasCookie ? $0.cookie : nil
+            key.lastSecond = $0.lastSecond
             return key
         }
         for piece in pieces {
@@ -170,7 +191,8 @@ extension VolumeServerPb_ReadReplicaResponse {
             try StepError.known(range.decoded, "range")
         }
         if hasFile { reply.end = DataPosition(file: file, offset: offset) }
-        (reply.clock, reply.currentFor) = (clock, .microseconds(currentMicros))
+        reply.clock = clock
+        reply.currentFor = .microseconds(currentMicros)
         reply.keepsTombstonesFor = .microseconds(tombstoneMicros)
         return reply
     }

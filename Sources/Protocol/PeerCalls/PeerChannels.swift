@@ -1,7 +1,7 @@
 public import Model
 public import RPC
 public import Sockets
-internal import Synchronization
+import Synchronization
 public import ReplicaControl
 public import WireMessages
 
@@ -23,7 +23,10 @@ public final class PeerChannels: Sendable {
         let host: String
         let port: Int
 
-        init(_ address: PeerAddress) { (host, port) = (address.host, address.grpcPort) }
+        init(_ address: PeerAddress) {
+            host = address.host
+            port = address.grpcPort
+        }
     }
 
     private struct Shared {
@@ -141,7 +144,10 @@ public final class PeerChannels: Sendable {
     public func close() async {
         let channels = state.withLock { state in
             state.isClosed = true
-            defer { (state.shared, state.streams) = ([:], [:]) }
+            defer {
+                state.shared = [:]
+                state.streams = [:]
+            }
             return state.shared.values.map(\.channel) + state.streams.values
         }
         for channel in channels {

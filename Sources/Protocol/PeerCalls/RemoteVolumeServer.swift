@@ -1,7 +1,7 @@
 package import Model
-internal import RPC
+import RPC
 package import ReplicaControl
-internal import WireMessages
+import WireMessages
 
 /// The gRPC client through which the leader calls one volume server.
 package struct RemoteVolumeServer: Sendable {

@@ -71,7 +71,8 @@ public struct WireReader {
 
     /// Skips a group, the proto2 encoding of a nested message.
     private mutating func skipGroup() throws(WireError) {
-        let (group, start) = (field, fieldStart)
+        let group = field
+        let start = fieldStart
         guard depth < WireReader.depthLimit else { throw .tooDeep(limit: WireReader.depthLimit) }
         depth += 1
         while let field = try nextField() {
@@ -284,14 +285,16 @@ public struct WireReader {
     package static func removing(
         field wanted: Int, from bytes: [UInt8], where drops: (ArraySlice<UInt8>) -> Bool
     ) throws(WireError) -> [UInt8] {
-        var (reader, kept) = (WireReader(bytes), [UInt8]())
+        var reader = WireReader(bytes)
+        var kept = [UInt8]()
         // This pass precedes the decoding and its limits, so it needs one of its own.
         let limit = 1 << 18
         var count = 0
         while let field = try reader.nextField() {
             count += 1
             guard count <= limit else { throw .tooManyFields(limit: limit) }
-            let (start, isNested) = (reader.fieldStart, reader.kind == .bytes)
+            let start = reader.fieldStart
+            let isNested = reader.kind == .bytes
             try reader.skipField()
             let whole = bytes[start..<reader.place]
             if !(field == wanted && isNested && drops(whole)) { kept += whole }

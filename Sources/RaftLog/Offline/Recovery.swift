@@ -105,7 +105,8 @@ extension RaftOffline {
                     "this directory already contains a Raft log: see weed raft status and weed raft "
                     + "recover, or use an empty directory")
         }
-        let (contents, node) = (log.contents, log.nodeID)
+        let contents = log.contents
+        let node = log.nodeID
         let member = Member(id: node, role: .voter, address: address)
         let genesis = Genesis(identity: identity, membership: Membership([member]))
         let batch = PersistBatch(

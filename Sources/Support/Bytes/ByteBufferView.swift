@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The readable bytes of a buffer as a collection; its indices are those of the buffer.
 public struct ByteBufferView: Sendable {

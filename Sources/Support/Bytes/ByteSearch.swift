@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Assigns flags to each byte value, so that a text is classified with one lookup per byte.
 package struct ByteFlags: Sendable {

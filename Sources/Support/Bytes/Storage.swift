@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The heap storage shared by a `ByteBuffer` and its copies and slices.
 ///

@@ -1,5 +1,5 @@
-internal import COpenSSL
-internal import Synchronization
+import COpenSSL
+import Synchronization
 
 /// A pooled OpenSSL digest context (`EVP_MD_CTX`).
 ///

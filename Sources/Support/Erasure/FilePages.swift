@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import Platform
 
 /// Supplies pages from open shard files, without a server.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Checks the parity of a base while that is read in order, so that no page is fetched twice.
 ///
@@ -29,7 +29,8 @@ package struct ParitySum: Sendable {
     /// Adds intact pages of one block of a data shard, and fetches the parity at the end of a row.
     mutating func add(_ run: PageRun, of shard: Int, from source: any PageSource) {
         let (row, inner) = run.pages.lowerBound.quotientAndRemainder(dividingBy: blockPages)
-        let (rowStart, stride) = (row * ratio.data * blockPages, format.stride)
+        let rowStart = row * ratio.data * blockPages
+        let stride = format.stride
         let first = rowStart + shard * blockPages + inner
         next = max(next, rowStart)
         guard (first..<first + run.pages.count).contains(next) else { return }
@@ -52,7 +53,8 @@ package struct ParitySum: Sendable {
     }
 
     private func matches(_ row: Int, in source: any PageSource) -> Bool {
-        let (start, parity) = (row * blockPages, ratio.data..<ratio.total)
+        let start = row * blockPages
+        let parity = ratio.data..<ratio.total
         return PageRequest.windows(of: start..<start + blockPages, shards: parity.count).allSatisfy
         {
             let requests = PageRequest.all($0, of: Array(parity))

@@ -1,6 +1,6 @@
-internal import CISAL
+import CISAL
 package import Model
-internal import Synchronization
+import Synchronization
 
 /// The Reed-Solomon code of one ratio, with SeaweedFS's matrix; ISA-L does the arithmetic.
 ///

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Model
 
 /// Turns a data file into shards in one pass, with one ``PageRun`` of memory for each shard.
@@ -24,7 +24,8 @@ package struct ShardEncoder {
     /// Computes the next ``pieces``; returns `false` if the shards are complete.
     package mutating func advance(reading input: Input) throws -> Bool {
         guard let run = format.run(from: pageCount) else { return false }
-        let (ratio, blockPages) = (format.ratio, Int(encoding.blockSize) / format.pageSize)
+        let ratio = format.ratio
+        let blockPages = Int(encoding.blockSize) / format.pageSize
         let (row, inner) = pageCount.quotientAndRemainder(dividingBy: blockPages)
         let pages = run.prefix(blockPages - inner)
         for block in row * ratio.data..<(row + 1) * ratio.data {
@@ -50,7 +51,8 @@ package struct ShardEncoder {
     private func read(_ count: Int, at offset: UInt64, from input: Input, into piece: inout [UInt8])
         throws
     {
-        let (size, stride) = (format.pageSize, format.stride)
+        let size = format.pageSize
+        let stride = format.stride
         if piece.count != count * stride { piece = Array(repeating: 0, count: count * stride) }
         let length = min(count * size, Int(max(encoding.baseSize, offset) - offset))
         try unsafe piece.withUnsafeMutableBytes { buffer in

@@ -28,7 +28,8 @@ package struct ShardFile: Sendable {
 
     /// Returns pages without blocking, if all are intact and in the page cache.
     package func readCached(_ pages: Range<Int>, of shard: Int, _ format: ShardFormat) -> PageRun? {
-        let (start, count) = (format.offset(ofPage: pages.lowerBound), pages.count * format.stride)
+        let start = format.offset(ofPage: pages.lowerBound)
+        let count = pages.count * format.stride
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, length in
             let room = unsafe UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: count)
             length = (try? unsafe file.readCached(into: room, at: start)) ?? 0

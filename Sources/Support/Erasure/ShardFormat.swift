@@ -1,5 +1,5 @@
-internal import CISAL
-internal import Glibc
+import CISAL
+import Glibc
 package import Model
 
 /// The stored form of the shards of one encoding: a header, then pages with a checksum after each.
@@ -26,7 +26,8 @@ package struct ShardFormat: Sendable, Equatable {
             pageSize > 0, pageSize <= ShardGeometry.pageLimit, encoding.shardSize > 0
         else { return nil }
         self.volume = volume
-        (self.encoding, self.ratio) = (encoding, ratio)
+        self.encoding = encoding
+        self.ratio = ratio
         pageCount = Int(encoding.shardSize) / pageSize
         stride = pageSize + Self.checksumBytes
     }
@@ -140,7 +141,8 @@ package struct ShardFormat: Sendable, Equatable {
 extension ShardFormat {
     /// Returns the data shards that hold a range of the base.
     package func shards(holding range: Range<UInt64>) -> Set<Int> {
-        var (shards, rest) = (Set<Int>(), range)
+        var shards = Set<Int>()
+        var rest = range
         while !rest.isEmpty {
             let extent = layout.extent(at: rest.lowerBound, limit: rest.count)
             shards.insert(extent.shard)

@@ -1,5 +1,5 @@
 package import Model
-internal import Platform
+import Platform
 
 /// The start of a shard's file; `docs/reference/format.md` has the layout.
 package struct ShardHeader: Sendable, Equatable {

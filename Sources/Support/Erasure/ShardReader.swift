@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Model
+import Glibc
+import Model
 
 /// Reads a base from its shards, and computes the pages that are missing or damaged.
 ///
@@ -29,7 +29,8 @@ package struct ShardReader {
         var done = 0
         while done < buffer.count {
             let requests = requests(at: offset + UInt64(done), length: buffer.count - done)
-            let (source, runs) = (source, source.fetch(requests))
+            let source = source
+            let runs = source.fetch(requests)
             var computed: ArraySlice<[UInt8]> = []
             for (index, request) in requests.enumerated() {
                 let bytes: [UInt8]
@@ -105,7 +106,8 @@ package struct ShardReader {
         while done < length, requests.count < PageRequest.windowRuns {
             let limit = min(length - done, PageRun.limit * size - (Int(offset) + done) % size)
             let extent = format.layout.extent(at: offset + UInt64(done), limit: limit)
-            let (first, last) = (Int(extent.offset), Int(extent.offset) + extent.length - 1)
+            let first = Int(extent.offset)
+            let last = Int(extent.offset) + extent.length - 1
             requests.append(PageRequest(shard: extent.shard, pages: first / size..<last / size + 1))
             done += extent.length
         }
@@ -118,7 +120,8 @@ package struct ShardReader {
     ) -> Int {
         unsafe bytes.withUnsafeBytes { all in
             guard let stored = all.baseAddress, let target = buffer.baseAddress else { return 0 }
-            var (position, done) = (start, 0)
+            var position = start
+            var done = 0
             while position < all.count, done < buffer.count {
                 let inner = position % format.stride
                 let count = min(format.pageSize - inner, buffer.count - done)

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The same pages of all shards, collected until the wanted shards can be computed.
 struct Stripe {
@@ -58,7 +58,8 @@ struct Stripe {
 
     /// Computes the wanted pages that are not intact, and returns their number.
     mutating func compute(stride: Int) -> Int {
-        var (start, computed) = (0, 0)
+        var start = 0
+        var computed = 0
         while start < holders.count {
             let mask = holders[start]
             let end = holders[start...].firstIndex { $0 != mask } ?? holders.count

@@ -7,12 +7,16 @@ public struct Completion {
     ///
     /// `commonFlags` names the flags that every command takes without declaring them.
     public init(_ words: [String], of root: Command, commonFlags: [String] = []) {
-        let (current, isHelp) = (words.last ?? "", words.count > 1 && words[0] == "help")
-        var (command, before) = (root, Array(words.dropLast().dropFirst(isHelp ? 1 : 0)))
+        let current = words.last ?? ""
+        let isHelp = words.count > 1 && words[0] == "help"
+        var command = root
+        var before = Array(words.dropLast().dropFirst(isHelp ? 1 : 0))
         guard !before.contains("--") else { return }
         var isRoot = !isHelp
         while case (let word?, let rest) = command.split(before), let next = command[word] {
-            (command, before, isRoot) = (next, rest, false)
+            command = next
+            before = rest
+            isRoot = false
         }
         let flags = command.flags.entries.filter { $0.section != HelpEntry.foreign }
         func entry(_ name: String) -> HelpEntry? {

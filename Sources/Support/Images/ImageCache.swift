@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 package import Model
 
 /// Identifies a version of a stored file by its metadata, for use in cache keys.
@@ -81,7 +81,10 @@ struct ImageCache {
     private mutating func remove(_ key: Key) -> Entry? { young.remove(key) ?? old.remove(key) }
 
     private mutating func add(_ entry: Entry, for key: Key) {
-        if young.bytes + entry.bytes > capacity / 2 { (old, young) = (young, Generation()) }
+        if young.bytes + entry.bytes > capacity / 2 {
+            old = young
+            young = Generation()
+        }
         young.entries[key] = entry
         young.bytes += entry.bytes
     }

@@ -1,5 +1,5 @@
-internal import Log
-internal import Metrics
+import Log
+import Metrics
 import Synchronization
 
 /// Counts the outcomes of image tasks, and logs each kind of failure once per file.

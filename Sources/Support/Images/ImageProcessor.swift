@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 package import Log
 package import Metrics
 import Synchronization

@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Glibc
+import Bytes
+import Glibc
 
 /// One end of a pipe between a volume server and an image worker process.
 ///

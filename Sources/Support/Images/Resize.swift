@@ -40,7 +40,8 @@ package struct Resize: Hashable, Sendable {
     func plan(for source: ImageSize) -> Plan? {
         let isCropped = crop.isValid && crop.x2 <= source.width && crop.y2 <= source.height
         var plan = Plan(crop: isCropped ? crop : nil, size: isCropped ? crop.size : source)
-        let (from, box) = (plan.size, ImageSize(width: Int(width), height: Int(height)))
+        let from = plan.size
+        let box = ImageSize(width: Int(width), height: Int(height))
         guard (1..<from.width).contains(box.width) || (1..<from.height).contains(box.height) else {
             return isCropped ? plan : nil
         }

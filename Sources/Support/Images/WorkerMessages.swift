@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 
 // The server and an image worker process exchange four messages per task: the request, the reply
 // `ready`, the source image, and the final reply. Both run the same binary, so the protocol has no
@@ -13,9 +13,11 @@ struct WorkerRequest: Equatable, Sendable {
     let length: Int
 
     var encoded: ByteBuffer {
-        var (format, resize): (Int32, Resize) = (-1, Resize())
+        var format: Int32 = -1
+        var resize: Resize = Resize()
         if case .resize(let wanted, let output) = task {
-            (format, resize) = (output.rawValue, wanted)
+            format = output.rawValue
+            resize = wanted
         }
         let crop = resize.crop
         var bytes = ByteBuffer(capacity: WorkerRequest.size)

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import CImages
-internal import Glibc
-internal import Platform
+import Bytes
+import CImages
+import Glibc
+import Platform
 import Synchronization
 
 /// The server's handle on an image worker process, which is killed when the handle is released.
@@ -15,7 +15,8 @@ final class WorkerProcess: Sendable {
     private let tasks = Atomic(0)
 
     init(program: String, timeout: Duration) throws(ImageFailure) {
-        var (input, output): (CInt, CInt) = (-1, -1)
+        var input: CInt = -1
+        var output: CInt = -1
         let pid = unsafe weed_worker_spawn(program, ImageWorker.argument, &input, &output)
         guard pid > 0 else {
             let reason = unsafe String(cString: strerror(errno))

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Metrics
-internal import Platform
+import Bytes
+import Metrics
+import Platform
 import Synchronization
 
 /// The pool of worker processes that resize and rotate a server's images.

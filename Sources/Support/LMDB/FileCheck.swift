@@ -102,7 +102,8 @@ struct FileCheck: ~Copyable {
             let first = try meta(at: 0)
             pageSize = first.pageSize
             let second = try meta(at: pageSize)
-            let (even, odd) = (first.transaction, second.transaction)
+            let even = first.transaction
+            let odd = second.transaction
             if even == 0, odd == 0 { return (first, second) }
             if even.isMultiple(of: 2), odd == even &+ 1 || odd &+ 1 == even {
                 return odd > even ? (second, first) : (first, second)
@@ -111,7 +112,8 @@ struct FileCheck: ~Copyable {
             if let last, last == (first, second) { break }
             last = (first, second)
         }
-        let (even, odd) = (last?.first.transaction ?? 0, last?.second.transaction ?? 0)
+        let even = last?.first.transaction ?? 0
+        let odd = last?.second.transaction ?? 0
         throw invalid("damaged: transactions \(even) and \(odd) cannot follow each other")
     }
 

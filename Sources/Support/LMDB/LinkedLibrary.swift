@@ -6,7 +6,9 @@ package enum LinkedLibrary {
     ///
     /// Another library would write files that the next start takes for corrupt.
     package static func check() throws(LMDBError) {
-        var (major, minor, patch) = (CInt(0), CInt(0), CInt(0))
+        var major = CInt(0)
+        var minor = CInt(0)
+        var patch = CInt(0)
         unsafe mdb_version(&major, &minor, &patch)
         guard (major, minor) == (MDB_VERSION_MAJOR, MDB_VERSION_MINOR) else {
             throw .unsupportedLibrary(version: "\(major).\(minor).\(patch)")

@@ -16,7 +16,8 @@ struct MappedTrees: Sendable {
         let lastPage: UInt
 
         init(record: UInt, lastPage: UInt) {
-            (root, depth) = (load(record, 40, UInt.self), load(record, 6, UInt16.self))
+            root = load(record, 40, UInt.self)
+            depth = load(record, 6, UInt16.self)
             self.lastPage = lastPage
         }
     }
@@ -28,8 +29,11 @@ struct MappedTrees: Sendable {
     private static let pageBytes = UInt(getpagesize())
     private static let magic: UInt32 = 0xBEEF_C0DE
     /// Offsets in a meta page.
-    private static let (magicAt, pageBytesAt, mainTreeAt, lastPageAt, transactionAt) =
-        (16, 40, 88, 136, 144)
+    private static let magicAt = 16
+    private static let pageBytesAt = 40
+    private static let mainTreeAt = 88
+    private static let lastPageAt = 136
+    private static let transactionAt = 144
 
     /// Finds the map's address, which LMDB does not expose, from the address and number of one
     /// page.
@@ -124,7 +128,8 @@ struct MappedTrees: Sendable {
     /// Returns `nil` if a page on the way is malformed or not in memory.
     @inline(__always)
     private func leaf(of tree: Tree, _ now: UInt, _ isAtOrBelow: (UInt, Int) -> Bool) -> UInt? {
-        var (number, depth) = (tree.root, tree.depth)
+        var number = tree.root
+        var depth = tree.depth
         guard depth > 0 else { return 0 }
         while number <= tree.lastPage, number < 1 << 40 {
             let page = address + number * Self.pageBytes
@@ -153,7 +158,8 @@ struct MappedTrees: Sendable {
             return page &+ start
         }
         let lower = Int(load(page, 12, UInt16.self))
-        var (low, high) = (0, (lower - FileCheck.headerBytes) / 2 - 1)
+        var low = 0
+        var high = (lower - FileCheck.headerBytes) / 2 - 1
         guard high >= 0, lower <= pageBytes else { return nil }
         while low < high {
             let middle = (low &+ high &+ 1) &>> 1

@@ -72,9 +72,10 @@ extension FileCheck {
     private mutating func check(
         _ tree: [UInt8], _ kind: Kind, on page: UInt64
     ) throws(LMDBError) {
-        let (flags, depth, entries, root) = (
-            tree.load16(4), Int(tree.load16(6)), tree.load64(32), tree.load64(40)
-        )
+        let flags = tree.load16(4)
+        let depth = Int(tree.load16(6))
+        let entries = tree.load64(32)
+        let root = tree.load64(40)
         // Only the free-page tree has integer keys (0x08). The high byte holds environment flags.
         guard flags & 0xFF == (kind == .free ? 0x08 : 0) else {
             throw damage(page, "a tree with flags \(flags)")
@@ -130,7 +131,8 @@ extension FileCheck {
     private func nodes(
         of page: [UInt8], _ number: UInt64, isLeaf: Bool
     ) throws(LMDBError) -> [Node] {
-        let (lower, upper) = (Int(page.load16(12)), Int(page.load16(14)))
+        let lower = Int(page.load16(12))
+        let upper = Int(page.load16(14))
         guard lower > FileCheck.headerBytes, lower.isMultiple(of: 2), lower <= upper,
             upper < page.count
         else { throw damage(number, "bounds \(lower) and \(upper)") }
@@ -139,7 +141,8 @@ extension FileCheck {
         for place in stride(from: FileCheck.headerBytes, to: lower, by: 2) {
             let at = Int(page.load16(place))
             guard at >= upper, at + 8 <= page.count else { throw damage(number, "a node at \(at)") }
-            let (flags, keyBytes) = (page.load16(at + 4), Int(page.load16(at + 6)))
+            let flags = page.load16(at + 4)
+            let keyBytes = Int(page.load16(at + 6))
             let bytes = isLeaf ? Int(page.load32(at)) : 0
             let start = at + 8 + keyBytes
             let end = start + (isLeaf && flags == 0x01 ? 8 : bytes)

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Marks lines with the priorities by which `journalctl -p` filters.
 package enum Journal {

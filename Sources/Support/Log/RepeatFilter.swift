@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Counts the repeats of log lines, so that a retry loop cannot flood the log.
 final class RepeatFilter: Sendable {

@@ -42,7 +42,8 @@ public struct MetricsText: Sendable {
             _ labels: KeyValuePairs<String, String>, _ durations: Durations
         ) {
             let labels = Array(labels)
-            var (sum, bound) = (UInt64(0), 0.0001)
+            var sum = UInt64(0)
+            var bound = 0.0001
             for range in 0..<Durations.ranges {
                 sum += durations.counts[range]
                 add("_bucket", labels + [("le", "\(bound)")], String(sum))

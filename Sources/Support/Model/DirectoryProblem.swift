@@ -35,7 +35,10 @@ package struct DirectoryProblem: Sendable, Equatable {
     package let volumes: [VolumeID]
 
     package init(_ kind: Kind, in directory: String, _ text: String, volumes: [VolumeID] = []) {
-        (self.kind, self.directory, self.text, self.volumes) = (kind, directory, text, volumes)
+        self.kind = kind
+        self.directory = directory
+        self.text = text
+        self.volumes = volumes
     }
 
     /// Whether the directory may hold needed data that the server does not serve.

@@ -101,7 +101,8 @@ package struct DirectoryRecord: Sendable, Equatable {
     }
 
     private static func unescaped(_ field: ArraySlice<UInt8>) -> String {
-        var (bytes, rest) = ([UInt8](), field)
+        var bytes = [UInt8]()
+        var rest = field
         while let byte = rest.popFirst() {
             guard byte == UInt8(ascii: "%") else {
                 bytes.append(byte)

@@ -90,7 +90,8 @@ package struct Encoding: Sendable, Hashable {
             try self.init(
                 id: reader.integer(), kind: kind, ratio: ratio, startedAt: reader.integer())
             baseSize = try reader.integer()
-            (blockSize, pageSize) = try (reader.integer(), reader.integer())
+            blockSize = try reader.integer()
+            pageSize = try reader.integer()
             for _ in 0..<head[3] { checksums.append(try reader.integer()) }
             try reader.end()
         } catch {

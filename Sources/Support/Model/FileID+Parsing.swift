@@ -46,7 +46,9 @@ extension FileID {
     public static func parseKey(
         _ bytes: Span<UInt8>
     ) throws(FileIDError) -> (key: NeedleKey, cookie: UInt32) {
-        var (key, cookie, end) = (UInt64(0), UInt32(0), 0)
+        var key = UInt64(0)
+        var cookie = UInt32(0)
+        var end = 0
         while end < bytes.count, let digit = hexValue(bytes[end]) {
             // Each digit enters the cookie, and pushes the cookie's oldest digit into the key.
             key = key << 4 | UInt64(cookie >> 28)

@@ -11,7 +11,8 @@ package struct ObjectFolder: Sendable, Hashable {
     package let encoding: EncodingID
 
     package init(volume: VolumeID, encoding: EncodingID) {
-        (self.volume, self.encoding) = (volume, encoding)
+        self.volume = volume
+        self.encoding = encoding
     }
 
     /// Returns the folder and the number of a part, or `nil` for a key that weed would not write.

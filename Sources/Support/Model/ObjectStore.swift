@@ -27,7 +27,9 @@ package struct ListedObject: Sendable, Equatable {
     package let isArchived: Bool
 
     package init(key: String, size: UInt64, isArchived: Bool = false) {
-        (self.key, self.size, self.isArchived) = (key, size, isArchived)
+        self.key = key
+        self.size = size
+        self.isArchived = isArchived
     }
 }
 
@@ -56,6 +58,7 @@ package struct ObjectError: Error, Sendable, Equatable, CustomStringConvertible 
     package let description: String
 
     package init(_ kind: Kind, _ description: String) {
-        (self.kind, self.description) = (kind, description)
+        self.kind = kind
+        self.description = description
     }
 }

@@ -2,9 +2,11 @@
 public enum Quantity {
     /// Formats a byte count with a decimal unit, as in `1.5 GB`.
     public static func size(_ bytes: UInt64) -> String {
-        var (value, unit) = (Double(bytes), "bytes")
+        var value = Double(bytes)
+        var unit = "bytes"
         for next in ["kB", "MB", "GB", "TB", "PB"] where value >= 1000 {
-            (value, unit) = (value / 1000, next)
+            value = value / 1000
+            unit = next
         }
         guard unit != "bytes" else { return bytes == 1 ? "1 byte" : "\(bytes) bytes" }
         let tenths = Int((value * 10).rounded())

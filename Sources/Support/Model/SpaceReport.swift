@@ -10,7 +10,10 @@ package struct SpaceReport: Sendable, Hashable {
     package init(
         total: UInt64 = 0, free: UInt64 = 0, usable: UInt64 = 0, reserve: VacuumReserve? = nil
     ) {
-        (self.total, self.free, self.usable, self.reserve) = (total, free, usable, reserve)
+        self.total = total
+        self.free = free
+        self.usable = usable
+        self.reserve = reserve
     }
 
     /// Whether new files should go elsewhere, so that the rest is left for the ids already assigned.

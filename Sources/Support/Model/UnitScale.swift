@@ -28,10 +28,8 @@ package struct UnitScale: Sendable {
     /// Parses a number with its unit; returns `nil` unless the amount is from 1 to the limit.
     package func amount(_ text: String) -> UInt64? {
         let number = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
-        let (name, parts) = (
-            text.dropFirst(number.count),
-            number.split(separator: ".", omittingEmptySubsequences: false)
-        )
+        let name = text.dropFirst(number.count)
+        let parts = number.split(separator: ".", omittingEmptySubsequences: false)
         let unit = units.first {
             isLenient ? $0.name.lowercased() == name.lowercased() : $0.name == name
         }

@@ -9,7 +9,8 @@ package struct VacuumReserve: Sendable, Hashable {
     package let shards: UInt64
 
     package init(replica: UInt64 = 0, shards: UInt64 = 0) {
-        (self.replica, self.shards) = (min(replica, Self.limit), min(shards, Self.limit))
+        self.replica = min(replica, Self.limit)
+        self.shards = min(shards, Self.limit)
     }
 
     /// Creates the reserve for the largest needs among the volumes of a directory.

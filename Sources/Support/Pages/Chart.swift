@@ -12,7 +12,10 @@ package struct Chart {
     package init(
         _ title: String, _ values: [Double?], start: String, format: @escaping (Double) -> String
     ) {
-        (self.title, self.values, self.start, self.format) = (title, values, start, format)
+        self.title = title
+        self.values = values
+        self.start = start
+        self.format = format
     }
 
     /// The figure, whose axis begins at zero.
@@ -37,7 +40,8 @@ package struct Chart {
             Self.height - 1
                 - Int(peak > 0 ? (values[index] ?? 0) / peak * Double(Self.height - 4) : 0)
         }
-        let (left, right) = (x(Double(run.lowerBound)), x(Double(run.upperBound)))
+        let left = x(Double(run.lowerBound))
+        let right = x(Double(run.upperBound))
         let line =
             "M\(left) \(y(run.lowerBound))"
             + run.map { "L\(x(Double($0) + 0.5)) \(y($0))" }.joined() + "H\(right)"

@@ -1,5 +1,5 @@
 public import Log
-internal import Synchronization
+import Synchronization
 
 /// A thread-safe buffer of the most recent log entries, shown on the status page.
 public final class EventLog: Sendable {

@@ -15,7 +15,9 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
     /// Escapes `text` and renders the parts between backticks as `<code>`.
     public init(commands text: String) {
         markup = ""
-        var (part, isCode, isQuoted) = (String.UnicodeScalarView(), false, false)
+        var part = String.UnicodeScalarView()
+        var isCode = false
+        var isQuoted = false
         for scalar in text.unicodeScalars {
             // A backtick inside shell quotes belongs to the command. An escaped quote (\') does not
             // start a quoted word.
@@ -25,7 +27,8 @@ public struct HTML: Sendable, Hashable, ExpressibleByStringInterpolation {
                 continue
             }
             self += isCode ? "<code>\(String(part))</code>" : "\(String(part))"
-            (part, isCode) = (String.UnicodeScalarView(), !isCode)
+            part = String.UnicodeScalarView()
+            isCode = !isCode
         }
         self += isCode ? "<code>\(String(part))</code>" : "\(String(part))"
     }
@@ -102,7 +105,8 @@ extension HTML {
 
     private static func bar(_ share: Double, _ garbage: Double, _ kind: HTML) -> HTML {
         func percent(_ share: Double) -> Int { Int((min(max(share, 0), 1) * 100).rounded()) }
-        let (full, waste) = (percent(share), min(percent(garbage), percent(share)))
+        let full = percent(share)
+        let waste = min(percent(garbage), percent(share))
         return """
             <span class="bar\(kind)" aria-hidden="true"><i style="width:\(full - waste)%"></i>\
             <i class="waste" style="width:\(waste)%"></i></span>

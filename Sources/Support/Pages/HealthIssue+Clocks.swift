@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 extension HealthIssue {
     /// Returns the issue for clocks that differ; each of `differences` names two machines.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A health issue or ongoing operation that is reported to operators.
 public struct HealthIssue: Sendable, Hashable {

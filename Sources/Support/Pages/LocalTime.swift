@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Log
+import Glibc
+import Log
 
 /// Formats times for pages, whose readers may be in another time zone than the server.
 package enum LocalTime {

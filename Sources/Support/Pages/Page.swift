@@ -1,4 +1,4 @@
-internal import Digests
+import Digests
 
 /// An HTML status page: overall health first, then issues with their remedies, then details.
 public struct Page: Sendable {
@@ -9,7 +9,9 @@ public struct Page: Sendable {
 
         /// Creates a section whose HTML anchor is `id`.
         public init(id: String, title: String, body: HTML) {
-            (self.id, self.title, self.body) = (id, title, body)
+            self.id = id
+            self.title = title
+            self.body = body
         }
     }
 

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A server-rendered HTML table with sorting, search and pagination.
 public struct Table<Row> {
@@ -22,8 +22,11 @@ public struct Table<Row> {
             _ title: String, _ name: String = "", by order: ((Row) -> String)? = nil,
             _ cell: @escaping (Row) -> HTML
         ) {
-            (self.title, self.name, self.cell) = (title, name, cell)
-            (isNumber, isRising) = (false, true)
+            self.title = title
+            self.name = name
+            self.cell = cell
+            isNumber = false
+            isRising = true
             self.order = order.map(Order.text)
         }
 
@@ -32,8 +35,12 @@ public struct Table<Row> {
             _ title: String, _ name: String, number: @escaping (Row) -> UInt64,
             rising: Bool = false, _ cell: @escaping (Row) -> HTML
         ) {
-            (self.title, self.name, self.cell) = (title, name, cell)
-            (isNumber, isRising, order) = (true, rising, .number(number))
+            self.title = title
+            self.name = name
+            self.cell = cell
+            isNumber = true
+            isRising = rising
+            order = .number(number)
         }
     }
 
@@ -55,8 +62,12 @@ public struct Table<Row> {
         _ id: String, prefix: String, at address: TableQuery, find hint: String? = nil,
         empty: HTML = "<p>None.</p>", columns: [Column]
     ) {
-        (self.id, self.prefix, self.address) = (id, prefix, address)
-        (self.columns, self.hint, self.empty) = (columns, hint, empty)
+        self.id = id
+        self.prefix = prefix
+        self.address = address
+        self.columns = columns
+        self.hint = hint
+        self.empty = empty
     }
 
     /// The search text by which the caller filters rows; empty to show all rows.

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// A blocking call that runs on a thread of its own, so that its caller can work meanwhile.
 ///

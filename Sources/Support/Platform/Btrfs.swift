@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 import Glibc
 
 /// What btrfs needs in order to use and report its space as other file systems do.

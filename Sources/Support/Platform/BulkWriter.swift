@@ -1,5 +1,5 @@
 import Glibc
-internal import Synchronization
+import Synchronization
 
 /// Writes a large file from front to back, past the page cache where possible.
 ///
@@ -75,7 +75,8 @@ package final class BulkWriter: Sendable {
             end = offset
             openDirectIfDue()
             guard let direct else { return try unsafe writeCached(bytes) }
-            let (page, half) = (direct.buffer.geometry.pageBytes, direct.buffer.geometry.halfBytes)
+            let page = direct.buffer.geometry.pageBytes
+            let half = direct.buffer.geometry.halfBytes
             var done = 0
             if staged.isEmpty, case let inner = Int(end % UInt64(page)), inner > 0 {
                 done = min(page - inner, bytes.count)
@@ -87,7 +88,8 @@ package final class BulkWriter: Sendable {
                     rebasing: direct.buffer.bytes[staged.upperBound...]
                 ).copyMemory(from: .init(rebasing: bytes[done..<done + count]))
                 staged = staged.lowerBound..<staged.upperBound + count
-                (done, end) = (done + count, end + UInt64(count))
+                done += count
+                end += UInt64(count)
                 if staged.count == half { try writeStaged(through: direct) }
             }
         }
@@ -110,7 +112,8 @@ package final class BulkWriter: Sendable {
 
         private mutating func writeStaged(through direct: DirectWriter) throws(DiskError) {
             try pending.take()?.wait()
-            let (range, offset) = (staged, end - UInt64(staged.count))
+            let range = staged
+            let offset = end - UInt64(staged.count)
             staged = range.lowerBound == 0 ? range.upperBound..<range.upperBound : 0..<0
             // A simulated file has no descriptor, and its run must not depend on threads.
             guard policy?.writesBehind == true, file.systemDescriptor != nil else {
@@ -125,7 +128,8 @@ package final class BulkWriter: Sendable {
         private mutating func writeCached(_ bytes: UnsafeRawBufferPointer) throws(DiskError) {
             try unsafe file.write(bytes.bytes, at: end)
             let unit = BulkWriter.writebackBytes
-            let (first, last) = (end / unit, (end + UInt64(bytes.count)) / unit)
+            let first = end / unit
+            let last = (end + UInt64(bytes.count)) / unit
             if last > first { file.startWriteback(at: first * unit, length: (last - first) * unit) }
             cachedBytes += bytes.count
             end += UInt64(bytes.count)

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// A closure that any thread may set, replace or call.
 ///

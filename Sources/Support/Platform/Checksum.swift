@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 
 /// CRC-32C (Castagnoli), with the processor's instruction where there is one.
 public enum CRC32C {

@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 
 /// Operations on a file descriptor that may be a pipe, a terminal or a file.
 package enum Descriptor {

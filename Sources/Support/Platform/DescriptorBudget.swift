@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Decides who may keep a new file descriptor, so that clients cannot use up the process's limit.
 ///

@@ -43,11 +43,13 @@ package struct DirectWriter: Sendable {
     private func write(
         count total: Int, at offset: UInt64, fill: (Range<Int>) throws(DiskError) -> Void
     ) throws(DiskError) {
-        let (page, largest) = (buffer.geometry.pageBytes, buffer.geometry.pieceBytes)
+        let page = buffer.geometry.pageBytes
+        let largest = buffer.geometry.pieceBytes
         var isRefused = false
         var done = 0
         while done < total {
-            let (position, left) = (offset + UInt64(done), total - done)
+            let position = offset + UInt64(done)
+            let left = total - done
             let intoPage = Int(position % UInt64(page))
             let isWhole = intoPage == 0 && left >= page
             let count = isWhole ? min(left - left % page, largest) : min(left, page - intoPage)

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 extension PosixDisk {
     /// `$TMPDIR`, or `/tmp`.

@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 
 /// Tells a file from every other one that was or will be at its path.
 package enum FileIdentity {

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Synchronization
+import Glibc
+import Synchronization
 
 /// Writes a server's log on a thread of its own, so that a blocked log cannot block the server.
 ///

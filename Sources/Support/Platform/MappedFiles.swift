@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 
 /// Handles I/O errors on memory-mapped files, which terminate the process unless LMDB is searching.
 public enum MappedFiles {

@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 
 /// Memory statistics from `/proc`; unavailable values are 0.
 public struct MemoryUse: Sendable {

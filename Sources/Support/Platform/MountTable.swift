@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The file systems that should be mounted, and those that are.
 ///

@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 
 /// Detects network and FUSE file systems.
 public enum NetworkFileSystem {

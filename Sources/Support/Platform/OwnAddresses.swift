@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// The IP addresses at which other machines may reach this one.
 public enum OwnAddresses {

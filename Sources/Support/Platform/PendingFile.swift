@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Synchronization
+import Glibc
+import Synchronization
 
 /// An output file that gets its name only when it is complete, so that a killed process leaves nothing behind.
 ///
@@ -31,7 +31,9 @@ package final class PendingFile: Sendable {
             close(directory)
             throw DiskError(call: "open", path: path, code: code)
         }
-        (descriptor, self.directory, self.path) = (file, directory, path)
+        descriptor = file
+        self.directory = directory
+        self.path = path
         if isNamed { register() }
     }
 

@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 import Glibc
 
 /// The real file system.

@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 import Glibc
 
 /// A file of the real file system; closed when the last reference goes.

@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 
 /// A POSIX semaphore.
 @safe package final class Semaphore: @unchecked Sendable {

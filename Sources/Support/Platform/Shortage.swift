@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Synchronization
+import Glibc
+import Synchronization
 
 /// Names the system's limits in messages, and reports a shortage that has no caller to tell.
 package enum Shortage {

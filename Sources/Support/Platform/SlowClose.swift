@@ -1,6 +1,6 @@
-internal import CPosix
-internal import Glibc
-internal import Synchronization
+import CPosix
+import Glibc
+import Synchronization
 
 /// Keeps the last close of a deleted file off the threads that requests wait for: the event loops
 /// and the committers.

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Reads files that report no length, such as pipes and those in `/proc`.
 package enum StreamedFile {

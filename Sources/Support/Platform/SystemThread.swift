@@ -1,5 +1,5 @@
-internal import CPosix
-internal import Glibc
+import CPosix
+import Glibc
 
 /// POSIX threads outside Swift's cooperative pool, for blocking work and event loops.
 public enum SystemThread {

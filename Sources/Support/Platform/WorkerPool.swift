@@ -1,4 +1,4 @@
-internal import CPosix
+import CPosix
 import Glibc
 
 /// A pool of threads has been shut down and takes no more jobs.
@@ -129,7 +129,8 @@ public final class WorkerPool: Sendable {
         unsafe condition = .allocate(capacity: 1)
         self.name = name
         threadLimit = count.upperBound
-        (self.waitingLimit, self.defersSlowCloses) = (waitingLimit, defersSlowCloses)
+        self.waitingLimit = waitingLimit
+        self.defersSlowCloses = defersSlowCloses
         unsafe pthread_mutex_init(mutex, nil)
         unsafe pthread_cond_init(condition, nil)
         locked {
@@ -224,7 +225,8 @@ public final class WorkerPool: Sendable {
             for job in jobs[next...] {
                 if case .refusable(let run)? = job { taken.append(run) } else { kept.append(job) }
             }
-            (jobs, next) = (kept, 0)
+            jobs = kept
+            next = 0
             refused += taken.count
             return taken
         }

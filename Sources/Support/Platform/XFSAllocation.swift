@@ -1,6 +1,6 @@
-internal import CPosix
+import CPosix
 import Glibc
-internal import Synchronization
+import Synchronization
 
 /// Keeps XFS from allocating far beyond the end of one growing file.
 ///
@@ -69,7 +69,8 @@ extension DiskFile {
         guard system.type == XFSAllocation.type, weed_has_extent_hint(descriptor) == 0,
             fcntl(descriptor, F_GETFL) & O_ACCMODE == O_RDWR, unsafe fstat(descriptor, &status) == 0
         else { return }
-        let (length, taken) = (UInt64(status.st_size), UInt64(status.st_blocks) * 512)
+        let length = UInt64(status.st_size)
+        let taken = UInt64(status.st_blocks) * 512
         // This allows for rounding, and for the blocks that list the extents.
         let used = length + length / 1024 + XFSAllocation.smallestStep
         let largestExtent = system.block_bytes << 21

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Reloads the security settings of a running server, and passes them to subscribed components.
 ///
@@ -89,7 +89,8 @@ package final class SecurityMonitor: Sendable {
                     SecurityError("\(path) is missing or empty; send SIGHUP if that is intended"))
             }
             defer { state.polled = seen }
-            let (isChanged, previous) = (seen != state.attempted, failure)
+            let isChanged = seen != state.attempted
+            let previous = failure
             guard isChanged || previous != nil, seen == state.polled else { return nil }
             let outcome = apply(seen, &state)
             return isChanged || failure != previous ? outcome : nil

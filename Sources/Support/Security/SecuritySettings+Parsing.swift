@@ -1,5 +1,5 @@
-internal import Flags
-internal import FoundationEssentials
+import Flags
+import FoundationEssentials
 
 extension SecuritySettings {
     /// Parses the text of a file: JSON if `path` ends in `.json`, otherwise TOML.

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// Locates and loads the security settings of a process.
 ///
@@ -76,7 +76,8 @@ package struct SecuritySources: Sendable {
                 "\(path) may configure security that SeaweedFS enforces, and weed reads only "
                     + "security.toml and security.json: convert the file, or move it away")
         }
-        let (json, toml) = ("\(directory)/security.json", "\(directory)/security.toml")
+        let json = "\(directory)/security.json"
+        let toml = "\(directory)/security.toml"
         let tomlText = try text(of: toml)
         // JSON takes precedence, as in SeaweedFS, unless the file has no security settings and so
         // probably belongs to another program.

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import Model
-internal import Needles
-internal import Platform
-internal import Sockets
+import Bytes
+import Model
+import Needles
+import Platform
+import Sockets
 
 /// A failure to read a chunk of a large file.
 ///

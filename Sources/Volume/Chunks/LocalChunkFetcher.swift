@@ -1,10 +1,10 @@
-internal import Bytes
-internal import Model
-internal import Needles
-internal import Platform
+import Bytes
+import Model
+import Needles
+import Platform
 import Shards
 import Replication
-internal import Sockets
+import Sockets
 
 /// Reads chunks from the volumes of this server and asks another fetcher for the rest.
 struct LocalChunkFetcher: ChunkFetcher {

@@ -30,10 +30,13 @@ final class ChunkServers {
         _ locations: [String], for chunk: FileID, _ reader: PeerReader, on loop: Loop,
         skipsSlowPeers: Bool = false
     ) {
-        (self.reader, self.loop, self.skipsSlowPeers) = (reader, loop, skipsSlowPeers)
+        self.reader = reader
+        self.loop = loop
+        self.skipsSlowPeers = skipsSlowPeers
         token = reader.token(chunk)
         let candidates = skipsSlowPeers ? reader.silentPeers.others(of: locations) : locations
-        (remaining, initial) = (candidates.shuffled()[...], locations)
+        remaining = candidates.shuffled()[...]
+        initial = locations
         error = ChunkError(status: 404, fileID: chunk)
     }
 
@@ -44,7 +47,8 @@ final class ChunkServers {
         then: @escaping (Result<ClientResponse, ChunkError>) -> Void
     ) {
         guard let location = remaining.first else { return then(.failure(error)) }
-        let (chunk, isImpatient) = (error.fileID, skipsSlowPeers && !hasAnswered)
+        let chunk = error.fileID
+        let isImpatient = skipsSlowPeers && !hasAnswered
         var headers = [header]
         let query = Forwarding.hopParameter + (reader.includesDeleted ? "&readDeleted=true" : "")
         if let token { headers.append((name: "Authorization", value: "Bearer \(token)")) }
@@ -52,7 +56,8 @@ final class ChunkServers {
             address: location,
             head: ClientRequest.head(
                 method, "/\(chunk)?\(query)", to: location, headers: headers))
-        (request.isHead, request.isForClient) = (method == "HEAD", true)
+        request.isHead = method == "HEAD"
+        request.isForClient = true
         request.timeout = isImpatient ? SilentPeers.timeout : ReplicaUpload.timeout
         reader.client.send(request, on: loop) { [self] result in
             switch result {
@@ -92,7 +97,8 @@ final class RemoteChunk: ContentReader {
     private var replacement: (any ContentReader)?
 
     init(_ servers: ChunkServers, fallback: Fallback? = nil) {
-        (self.servers, self.fallback) = (servers, fallback)
+        self.servers = servers
+        self.fallback = fallback
     }
 
     func read(

@@ -61,8 +61,12 @@ package final class CompatibilityReplicator: Sendable {
         _ mutation: Mutation, in volume: Volume,
         _ completion: @escaping @Sendable (Mutation.Outcome) -> Void
     ) {
-        var (version, needsMember) = (UInt64?.none, false)
-        if case .replica(let sent) = mutation.origin { (version, needsMember) = (sent, true) }
+        var version = UInt64?.none
+        var needsMember = false
+        if case .replica(let sent) = mutation.origin {
+            version = sent
+            needsMember = true
+        }
         guard let admission = replicas.admitWithoutEpoch(volume, needsMember: needsMember) else {
             let refusal = replicas.site.refusal().map {
                 ChangeError.local(.readOnly(volume.id, reason: $0))

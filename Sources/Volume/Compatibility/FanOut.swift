@@ -60,7 +60,8 @@ struct FanOut: Sendable {
             return finish(.failure(ChangeClient.refusal))
         }
         let replicas = locationCache.newest(id.volume, since: known)
-        let (mutation, loop) = (change.mutation, change.loop)
+        let mutation = change.mutation
+        let loop = change.loop
         let pool = replicator.directories[change.volume].disk
         let attempt = Stopwatch()
         let round = FanOutRound<ChangeReceipt>(

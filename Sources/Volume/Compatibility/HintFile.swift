@@ -58,7 +58,8 @@ struct HintFile: Sendable {
             file = try disk.open(path, .createOrTruncate)
             try file.sync()
             try disk.syncDirectory(directory)
-            (end, records) = (0, 0)
+            end = 0
+            records = 0
             return
         }
         var bytes = ByteBuffer(bytes: try disk.readFile(path, limit: HintFile.fileLimit))

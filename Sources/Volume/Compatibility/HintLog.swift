@@ -299,7 +299,8 @@ package final class HintLog: Sendable {
     func recordHint(for id: FileID, completion: @escaping @Sendable () -> Void) {
         let now = WallClock.seconds
         let (mustWrite, isFirst) = state.withLock { state -> (Bool, Bool) in
-            let (hint, isFirst) = (Hint(id), state.counts[id.volume] == nil)
+            let hint = Hint(id)
+            let isFirst = state.counts[id.volume] == nil
             if state.hints[hint] == nil {
                 state.hints[hint] = now
                 state.counts[id.volume, default: 0] += 1

@@ -49,7 +49,8 @@ import Platform
     /// It has a new file if there is room, because only an empty one can be exempted from the
     /// copy-on-write of btrfs, under which a full disk would crash the process.
     func emptied() -> InFlightTable {
-        let (disk, new) = (PosixDisk(), path + ".tmp")
+        let disk = PosixDisk()
+        let new = path + ".tmp"
         do {
             _ = try disk.createDataFile(new)
             let table = try InFlightTable(path: new)

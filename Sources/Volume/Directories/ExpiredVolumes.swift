@@ -46,7 +46,8 @@ final class ExpiredVolumes: Sendable {
         }
         for id in due {
             guard let open = store.volume(id) else { continue }
-            let (volume, queues) = (open.info, directories[open])
+            let volume = open.info
+            let queues = directories[open]
             guard volume.expiry?.isDeletable(now) == true, queues.stall == nil else { continue }
             await unlessStalled([queues]) {
                 await self.deleteExpired(volume, on: queues.admin, now: now.seconds)

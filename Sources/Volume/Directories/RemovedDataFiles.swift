@@ -29,7 +29,8 @@ final class RemovedDataFiles: Sendable {
 
     /// Returns a message for each volume whose data file is known to be gone; blocks.
     func run() -> [String] {
-        let (store, settings) = (service.store, service.configuration.store)
+        let store = service.store
+        let settings = service.configuration.store
         guard store.isInService(number) else { return [] }
         store.forgetRemovedDuplicates(in: number)
         let removed = watch.withLock { $0 }?.takeNames()

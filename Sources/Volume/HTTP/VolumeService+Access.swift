@@ -72,7 +72,8 @@ extension VolumeService {
 
     /// Returns whether the caller is admitted, or holds a write token for the request's file.
     func mayWrite(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        let (caller, policy) = (Caller(exchange), policy)
+        let caller = Caller(exchange)
+        let policy = policy
         if policy.admits(caller) { return true }
         return policy.grants(.write, to: caller) && policy.writeTokens.hasKey
             && (try? policy.writeTokens.verify(request.token, for: request.path)) != nil

@@ -28,8 +28,11 @@ package final class ClockWatch: Sendable {
         store: VolumeStore, directories: Directories, disk: any Disk, source: (any TimeSource)?,
         logger: Logger
     ) {
-        (self.store, self.directories, self.disk) = (store, directories, disk)
-        (self.source, self.logger) = (source, logger)
+        self.store = store
+        self.directories = directories
+        self.disk = disk
+        self.source = source
+        self.logger = logger
     }
 
     /// Continues from the state of the previous process; must precede any use of the clock.
@@ -77,7 +80,8 @@ package final class ClockWatch: Sendable {
 
     /// Logs and saves the changes since the last call.
     func record() async {
-        let (trust, status) = (store.clock.state, status)
+        let trust = store.clock.state
+        let status = status
         let isHolding = status.jump > 0 || status.lead > 0
         if state.withLock({ exchange(&$0.isHolding, with: isHolding) }) != isHolding {
             if isHolding {

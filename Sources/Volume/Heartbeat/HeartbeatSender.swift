@@ -1,4 +1,4 @@
-internal import Access
+import Access
 import HTTPServer
 import Log
 import Metrics
@@ -105,12 +105,15 @@ extension VolumeService {
     }
 
     private func reportOfAllDirectories(now time: TrustedTime?) -> ServerReport {
-        let (port, now) = (self.port, time ?? store.clock.time)
+        let port = self.port
+        let now = time ?? store.clock.time
         // Read these before the volumes, so that a volume that opens meanwhile is not missed.
-        let (opening, closed) = (store.openingVolumes, store.closedDirectories)
+        let opening = store.openingVolumes
+        let closed = store.closedDirectories
         // The volume limits depend on the slots that this counts.
         let storedShards = shards.report()
-        let (statuses, limits) = (store.directoryStatuses, store.maxVolumesByDirectory)
+        let statuses = store.directoryStatuses
+        let limits = store.maxVolumesByDirectory
         let volumes = reportedVolumes.withLock { volumes in
             volumes.update(now: now)
             return volumes
@@ -142,16 +145,19 @@ extension VolumeService {
         report.openingVolumes = opening
         report.heldVolumes = volumes.held.sorted()
         report.diskSpace = diskSpace(statuses, closed: closed)
-        (report.hostID, report.rooms) = (configuration.hostID, rooms(statuses, closed: closed))
+        report.hostID = configuration.hostID
+        report.rooms = rooms(statuses, closed: closed)
         report.hasObjectStore = configuration.objectStore?.isConfigured == true
         report.isInMaintenance = serverState.value.maintenance
         report.stateVersion = serverState.value.version
-        (report.replicas, report.absences) = (volumes.replicas, volumes.absences)
+        report.replicas = volumes.replicas
+        report.absences = volumes.absences
         for id in expiredVolumes.recentlyDeleted(now: now.seconds) where report.replicas[id] == nil
         {
             report.absences[id] = .expired
         }
-        (report.level, report.shards) = (.current, storedShards)
+        report.level = .current
+        report.shards = storedShards
         report.unconvertedShards = unconverted.host.entries
         report.peerFailures = replicas.peerFailures
         report.keyHashes = KeyHashes(
@@ -161,7 +167,8 @@ extension VolumeService {
             hasExpiringCertificate: configuration.access.hasExpiringCertificate,
             takesPublicUploads: policy.takesPublicUploads)
         report.savedRecords = savedRecords.reported
-        (report.clock, report.site) = (clockWatch.status, replicas.site.obeyed)
+        report.clock = clockWatch.status
+        report.site = replicas.site.obeyed
         return report
     }
 
@@ -190,7 +197,8 @@ extension VolumeService {
             where !closed.contains(store.directoryIDs[number])
                 && counted.insert(types[number]).inserted
             {
-                let (sum, status) = (space[types[number]] ?? DiskSpace(), statuses[number])
+                let sum = space[types[number]] ?? DiskSpace()
+                let status = statuses[number]
                 space[types[number]] = DiskSpace(
                     total: sum.total &+ status.all, free: sum.free &+ status.free)
             }

@@ -47,7 +47,8 @@ struct ReportedVolumes {
     }
 
     private mutating func update(_ id: VolumeID, now: TrustedTime) {
-        (absences[id], expired[id]) = (nil, nil)
+        absences[id] = nil
+        expired[id] = nil
         held.remove(id)
         damaged.remove(id)
         switch store.presence(of: id) {
@@ -59,7 +60,8 @@ struct ReportedVolumes {
             }
             let info = volume.info
             if info.expiry?.isOver(now) == true {
-                (absences[id], expired[id]) = (.expired, volume.directory)
+                absences[id] = .expired
+                expired[id] = volume.directory
             } else if let status = host.status(of: volume) {
                 return list(volume, info, status)
             } else {

@@ -10,7 +10,8 @@ extension ImageSource {
     init(_ file: FileID, length: UInt64, on loop: Loop, open: @escaping () -> any ContentReader) {
         var reader: (any ContentReader)?
         let read = loop.returning { (wanted: (range: Range<UInt64>, deliver: Delivery)) in
-            let (offset, count) = (wanted.range.lowerBound, wanted.range.count)
+            let offset = wanted.range.lowerBound
+            let count = wanted.range.count
             if reader == nil { reader = open() }
             reader?.read(at: offset, count: count) { result in
                 if case .success(let bytes) = result, !(0..<count ~= bytes.readableBytes - 1) {

@@ -23,9 +23,9 @@ extension UploadContext {
     /// Stores an upload upright, or unchanged if rotation fails; called on the event loop.
     func writeUpright(_ upload: PreparedUpload, for client: ChangeClient) {
         guard let images = handler.images else { return write(upload, for: client) }
-        let (loop, pool, body) = (
-            exchange.loop, handler.directories[volume].disk, upload.content.body
-        )
+        let loop = exchange.loop
+        let pool = handler.directories[volume].disk
+        let body = upload.content.body
         let source = ImageSource(head.fileID, length: body.length, on: loop) {
             switch body {
             case .bytes(let bytes): StoredReader(.bytes(bytes), pool: pool, on: loop)

@@ -38,8 +38,11 @@ package final class Instruments: Sendable {
     }
 
     let isEnabled = Atomic(false)
-    package let (localWrites, replicatedWrites, replicatedDeletes) = (Stage(), Stage(), Stage())
-    package let (compactions, commits) = (VacuumStep(), VacuumStep())
+    package let localWrites = Stage()
+    package let replicatedWrites = Stage()
+    package let replicatedDeletes = Stage()
+    package let compactions = VacuumStep()
+    package let commits = VacuumStep()
     package let handlers = EventCounter(
         "type", starting: ["errorWriteToLocalDisk"], ["errorWriteToReplicas"], ["proxyReadRequest"])
     let replications = EventCounter(

@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 import HTTPServer
 
 /// Limits the memory that makes downloads fast, but that a paused client keeps for a long time.
@@ -48,5 +48,8 @@ final class LeasedBody: BodySource {
         then(.success(bytes.take()))
     }
 
-    func finished() { (bytes, lease) = (nil, nil) }
+    func finished() {
+        bytes = nil
+        lease = nil
+    }
 }

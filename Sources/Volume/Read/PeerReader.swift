@@ -93,7 +93,8 @@ private struct ReadFailover {
             head: ClientRequest.head(
                 isHead ? "HEAD" : "GET", Forwarding.path(of: request), to: location,
                 headers: Forwarding.headers(of: request) + [("\(Forwarding.relayHeader)", "1")]))
-        (message.isHead, message.isForClient) = (isHead, true)
+        message.isHead = isHead
+        message.isForClient = true
         message.timeout = Self.timeout
         let proxy = ProxyRequest(exchange)
         var deadline: LoopTimer?

@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Needles
-internal import Platform
-internal import Sockets
+import Bytes
+import Needles
+import Platform
+import Sockets
 import Synchronization
 
 /// The source of a file's bytes in a response.

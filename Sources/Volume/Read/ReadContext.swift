@@ -1,9 +1,9 @@
 import Access
 package import Images
-internal import Log
-internal import Model
-internal import Needles
-internal import Platform
+import Log
+import Model
+import Needles
+import Platform
 import Replication
 package import Synchronization
 
@@ -112,7 +112,10 @@ package final class ReadFailureLog: Sendable {
             }
         }.keys
         return memory.withLock { memory in
-            for id in healed { (memory.damaged[id], _) = (nil, memory.logged.remove(id)) }
+            for id in healed {
+                memory.damaged[id] = nil
+                _ = memory.logged.remove(id)
+            }
             return memory.damaged.mapValues(\.text)
         }
     }

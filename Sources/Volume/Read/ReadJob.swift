@@ -73,7 +73,8 @@ struct ReadJob: Sendable {
 
     /// Serves the read from the local replica.
     private func read(_ volume: Volume) {
-        let (key, cookie) = (fileID.key, fileID.cookie)
+        let key = fileID.key
+        let cookie = fileID.cookie
         do {
             switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
             case .found(let needle): respond(needle)
@@ -153,7 +154,8 @@ struct ReadJob: Sendable {
     ///
     /// A large file that was loaded from shards stays in memory only if it gets a lease.
     private func plan(_ needle: StoredNeedle, readFrom volume: Volume?) throws -> ReadResponse? {
-        var (needle, lease) = (needle, DownloadMemory.Lease?.none)
+        var needle = needle
+        var lease = DownloadMemory.Lease?.none
         if let volume, case .bytes(let bytes) = needle.body,
             bytes.storageCapacity > DownloadMemory.freeBytes
         {

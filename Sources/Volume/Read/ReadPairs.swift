@@ -1,5 +1,5 @@
-internal import Bytes
-internal import FoundationEssentials
+import Bytes
+import FoundationEssentials
 
 /// Parses the custom headers stored with a file, which SeaweedFS calls pairs.
 enum ReadPairs {

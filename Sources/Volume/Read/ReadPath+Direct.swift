@@ -1,10 +1,10 @@
 import Access
-internal import Bytes
+import Bytes
 import HTTPServer
-internal import Model
-internal import Needles
+import Model
+import Needles
 import Replication
-internal import Sockets
+import Sockets
 
 extension ReadPath {
     /// The initial capacity of the record buffer, which grows for larger records.

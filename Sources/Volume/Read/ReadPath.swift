@@ -1,9 +1,9 @@
 import HTTPServer
-internal import Model
-internal import Needles
+import Model
+import Needles
 import Shards
 import Replication
-internal import Sockets
+import Sockets
 
 /// Serves GET and HEAD requests for files.
 ///

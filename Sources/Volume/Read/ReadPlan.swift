@@ -1,9 +1,9 @@
-internal import Bytes
+import Bytes
 import HTTPServer
 import Images
-internal import Model
-internal import Needles
-internal import Platform
+import Model
+import Needles
+import Platform
 
 /// Builds the response for a stored file: status, headers and byte ranges.
 enum ReadPlan {

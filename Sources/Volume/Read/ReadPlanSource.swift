@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 import Images
-internal import Model
-internal import Needles
+import Model
+import Needles
 
 extension ReadPlan {
     /// The representation of a file to send: as stored, decompressed, resized, or assembled from

@@ -1,5 +1,5 @@
 import Access
-internal import Bytes
+import Bytes
 import HTTPServer
 
 /// An optional header value, kept as a string or as stored bytes to avoid a copy.

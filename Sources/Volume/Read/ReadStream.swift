@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 import HTTPServer
 
 /// Streams a response body of file ranges and literal bytes; confined to its event loop.
@@ -70,7 +70,9 @@ final class ReadStream: BodySource {
     }
 
     func finished() {
-        (reader, lease, contentLease) = (nil, nil, nil)
+        reader = nil
+        lease = nil
+        contentLease = nil
         parts = []
     }
 

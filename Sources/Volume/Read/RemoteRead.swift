@@ -1,11 +1,11 @@
 import ReplicaControl
-internal import Bytes
-internal import HTTPClient
+import Bytes
+import HTTPClient
 import HTTPServer
-internal import Model
-internal import Needles
+import Model
+import Needles
 import Replication
-internal import Sockets
+import Sockets
 
 extension ReadMisses {
     /// The header in which a replica that is out of touch with the leader names its stored epoch.
@@ -72,7 +72,9 @@ enum RemoteRead {
     }
 
     private static func forward(_ job: ReadJob) {
-        let (request, exchange, fileID) = (job.request, job.exchange, job.fileID)
+        let request = job.request
+        let exchange = job.exchange
+        let fileID = job.fileID
         let missing = missing(job)
         guard let locationCache = job.context.locationCache else { return giveUp(job, missing) }
         guard locationCache.mayForward(request, for: fileID.volume) else {
@@ -180,7 +182,8 @@ enum RemoteRead {
     private static func proxy(
         _ job: ReadJob, _ locations: [String], mayRetry: Bool, else missing: ReadResponse
     ) {
-        let (context, volume) = (job.context, job.fileID.volume)
+        let context = job.context
+        let volume = job.fileID.volume
         guard let forwarder = context.forwarder, let locationCache = context.locationCache else {
             return giveUp(job, missing)
         }

@@ -1,8 +1,8 @@
 import HTTPServer
-internal import Bytes
-internal import Needles
-internal import Platform
-internal import Sockets
+import Bytes
+import Needles
+import Platform
+import Sockets
 
 /// Sends a range of a stored file from the page cache, without copying it.
 ///
@@ -47,7 +47,8 @@ final class StoredSlices: FileSource {
     }
 
     func next(_ then: @escaping (Result<FileSlice?, any Error>) -> Void) {
-        let (start, count) = (range.start, min(range.length, StoredSlices.sliceBytes))
+        let start = range.start
+        let count = min(range.length, StoredSlices.sliceBytes)
         guard count > 0, let slice = slice(ByteRange(start: start, length: count)) else {
             return then(.success(nil))
         }

@@ -18,7 +18,8 @@ final class BackgroundScrub: Sendable {
         // A disk that hangs blocks two threads: one for its volumes and one for its shards.
         let pool = WorkerPool(
             name: "scrub", upTo: min(2 * directories, BackgroundScrub.threadLimit))
-        (self.store, self.pool) = (store, pool)
+        self.store = store
+        self.pool = pool
         scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }
         shardTasks = (0..<directories).map { number in
             Task {

@@ -5,7 +5,7 @@ package import Log
 package import Model
 public import Needles
 package import Pages
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import Shards
@@ -264,7 +264,8 @@ public final class VolumeService: Sendable {
         configuration.objectStore?.close()
         await replicaEnvironment.channels.close()
         await shards.stop()
-        let (store, all) = (store, directories.all)
+        let store = store
+        let all = directories.all
         await unlessStalled(all) { [compatibility] in await compatibility.replayer.finish() }
         await unlessStalled(all) { [scrub = parts.scrub] in
             await scrub?.stop()

@@ -50,7 +50,8 @@ final class BaseSources: Sendable {
         let source = Mutex<(any BaseSource)?>(nil)
 
         init(_ volume: VolumeID, _ encoding: Encoding) {
-            (self.volume, self.encoding) = (volume, encoding)
+            self.volume = volume
+            self.encoding = encoding
         }
 
         private func resolved() throws(BaseError) -> any BaseSource {

@@ -1,5 +1,5 @@
 import Model
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
@@ -29,8 +29,11 @@ final class RemoteShardSink: ShardSink {
     private let task: Task<Void, Never>
 
     init(_ upload: ShardUpload, to server: PeerAddress, over channels: PeerChannels) {
-        let (call, (messages, queue)) = (Call(), AsyncStream.makeStream(of: Message.self))
-        (self.server, self.call, self.queue) = (server, call, queue)
+        let call = Call()
+        let (messages, queue) = AsyncStream.makeStream(of: Message.self)
+        self.server = server
+        self.call = call
+        self.queue = queue
         queue.yield(Message(upload))
         for _ in 1..<RemoteShardSink.window { call.wakeups.signal() }
         task = Task {
@@ -90,8 +93,10 @@ extension VolumeServerPb_ReceiveShardRequest {
         id =
             ShardID(volume: upload.volume.id, encoding: upload.encoding.id, number: upload.number)
             .message
-        (collection, diskType) = (upload.volume.collection, upload.diskType)
-        (encoding, isFirstWrite) = (upload.encoding.bytes, upload.isFirst)
+        collection = upload.volume.collection
+        diskType = upload.diskType
+        encoding = upload.encoding.bytes
+        isFirstWrite = upload.isFirst
     }
 
     /// The shard that a stream's first message describes; `nil` if the message is invalid.

@@ -1,7 +1,7 @@
 import Glibc
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
@@ -125,7 +125,8 @@ struct ServerShardEnvironment: ShardEnvironment {
     }
 
     func room(in directory: Int) -> ShardRoom {
-        let (store, space) = (directories.store, directories.store.space(inDirectory: directory))
+        let store = directories.store
+        let space = directories.store.space(inDirectory: directory)
         return ShardRoom(
             usableBytes: space.usable, borrowableBytes: maintenanceRefusal == nil ? space.free : 0,
             refusal: maintenanceRefusal ?? directories.all[directory].stall

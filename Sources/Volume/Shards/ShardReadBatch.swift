@@ -1,5 +1,5 @@
 import Model
-internal import PeerCalls
+import PeerCalls
 package import RPC
 package import ReplicaControl
 package import Shards
@@ -22,8 +22,10 @@ package struct ShardReadBatch: Sendable {
     private var pages = 0
 
     private init(like fetch: ShardFetch) {
-        (server, encoding) = (fetch.server, fetch.read.encoding.id)
-        (request.volumeID, request.encoding) = (fetch.read.volume, fetch.read.encoding.bytes)
+        server = fetch.server
+        encoding = fetch.read.encoding.id
+        request.volumeID = fetch.read.volume
+        request.encoding = fetch.read.encoding.bytes
         request.isMaintenance = fetch.isMaintenance
     }
 
@@ -49,7 +51,8 @@ package struct ShardReadBatch: Sendable {
         pages += read.pageCount
         request.runs.append(
             .with {
-                ($0.number, $0.pageCount) = (UInt32(read.number), UInt32(read.pageCount))
+                $0.number = UInt32(read.number)
+                $0.pageCount = UInt32(read.pageCount)
                 $0.firstPage = UInt64(read.firstPage)
             })
     }
@@ -103,7 +106,8 @@ extension VolumeServerPb_ReadShardsResponse {
         case .success(let bytes): pages.append(bytes)
         case .failure(let error):
             var failure = Failure()
-            (failure.index, failure.error) = (UInt32(pages.count), error.description)
+            failure.index = UInt32(pages.count)
+            failure.error = error.description
             failure.errorKind = UInt32(error.kind.rawValue)
             failures.append(failure)
             pages.append([])

@@ -64,8 +64,10 @@ package final class ShardService: Sendable {
         _ environment: ServerShardEnvironment, bases: BaseSources, unconverted: UnconvertedHost,
         scrubPeriod: Int, logger: Logger
     ) {
-        (self.bases, directories) = (bases, environment.directories)
-        (self.unconverted, objectStore) = (unconverted, environment.objectStore)
+        self.bases = bases
+        directories = environment.directories
+        self.unconverted = unconverted
+        objectStore = environment.objectStore
         host = ShardHost(
             environment, scrubPeriod: UInt64(clamping: scrubPeriod),
             maintenance: directories.store.maintenance, logger: logger)
@@ -90,7 +92,8 @@ package final class ShardService: Sendable {
         store.setTenant(tenant)
         await inEachDirectory { if store.isInService($0) { tenant.open(directory: $0) } }
         bases.use(host)
-        let (host, directories) = (host, directories)
+        let host = host
+        let directories = directories
         let ticks = usableDirectories.map { number in
             ShardService.everySecond {
                 guard host.shards.count > 0 else { return }
@@ -103,7 +106,8 @@ package final class ShardService: Sendable {
         }
         let checks = ShardService.everySecond {
             [bases, listers, objectStore, start = ContinuousClock.now] in
-            let (now, bucket) = (ContinuousClock.now - start, objectStore?.location)
+            let now = ContinuousClock.now - start
+            let bucket = objectStore?.location
             let all = bases.tiered.compactMap(store.volume).compactMap(ObjectCheck.init)
             for (place, check) in all.enumerated()
             where check.tick(now: now, bucket: bucket, isProbe: place == 0) {

@@ -14,7 +14,9 @@ package final class SiteService: Sendable {
     private let feed = Mutex<ReplicaFeed?>(nil)
 
     init(_ path: WritePath, _ configuration: VolumeConfiguration) {
-        (host, directories, save) = (path.replicas, path.directories, configuration.saveSite)
+        host = path.replicas
+        directories = path.directories
+        save = configuration.saveSite
         intake = CopyIntake(path.replicas) { copy, volume in
             await path.submit(Mutation(copy, in: volume.id), to: volume)
         }

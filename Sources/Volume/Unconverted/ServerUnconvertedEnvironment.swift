@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import RPC
 import ReplicaControl
 import Shards
@@ -123,8 +123,11 @@ extension RPCClient {
         switch request.query {
         case .shard(let number, let offset, let length, let key):
             let message = VolumeServerPb_VolumeEcShardReadRequest.with {
-                ($0.volumeID, $0.shardID, $0.fileKey) = (name.id, UInt32(number), key)
-                ($0.offset, $0.size) = (Int64(clamping: offset), Int64(length))
+                $0.volumeID = name.id
+                $0.shardID = UInt32(number)
+                $0.fileKey = key
+                $0.offset = Int64(clamping: offset)
+                $0.size = Int64(length)
             }
             try await serverStreaming(Methods.volumeEcShardRead, message) { pieces in
                 for try await piece in pieces {
@@ -138,16 +141,24 @@ extension RPCClient {
             _ = try await unary(
                 Methods.volumeEcBlobDelete,
                 .with {
-                    ($0.volumeID, $0.collection) = (name.id, name.collection)
-                    ($0.fileKey, $0.version) = (key, UInt32(version))
+                    $0.volumeID = name.id
+                    $0.collection = name.collection
+                    $0.fileKey = key
+                    $0.version = UInt32(version)
                 })
         case .journal(let first): reply.bytes = try await journalPage(of: name, at: first)
         case .index(let encoding, let first):
             let page = try await unary(
                 Methods.readSealedIndex,
-                .with { ($0.volumeID, $0.encodingID, $0.firstRow) = (name.id, encoding, first) })
-            (reply.bytes, reply.rowBytes) = (page.rows, Int(page.rowBytes))
-            (reply.rowCount, reply.shardSize) = (page.rowCount, page.shardSize)
+                .with {
+                    $0.volumeID = name.id
+                    $0.encodingID = encoding
+                    $0.firstRow = first
+                })
+            reply.bytes = page.rows
+            reply.rowBytes = Int(page.rowBytes)
+            reply.rowCount = page.rowCount
+            reply.shardSize = page.shardSize
             reply.settings = page.volumeInfo
         }
         return reply
@@ -157,12 +168,17 @@ extension RPCClient {
         let start = firstKey * UnconvertedJournal.keyBytes
         let length = UnconvertedJournal.pageKeys * UnconvertedJournal.keyBytes
         let message = VolumeServerPb_CopyFileRequest.with {
-            ($0.volumeID, $0.collection) = (name.id, name.collection)
-            ($0.ext, $0.isEcVolume, $0.compactionRevision) = (".ecj", true, .max)
-            ($0.startOffset, $0.stopOffset) = (UInt64(start), UInt64(start + length))
+            $0.volumeID = name.id
+            $0.collection = name.collection
+            $0.ext = ".ecj"
+            $0.isEcVolume = true
+            $0.compactionRevision = .max
+            $0.startOffset = UInt64(start)
+            $0.stopOffset = UInt64(start + length)
         }
         return try await serverStreaming(Methods.copyFile, message) { pieces in
-            var (bytes, received) = ([UInt8](), 0)
+            var bytes = [UInt8]()
+            var received = 0
             for try await piece in pieces {
                 // SeaweedFS ignores the offset, and sends the file from its beginning.
                 let known = piece.startOffset == 0 ? max(0, start - received) : 0

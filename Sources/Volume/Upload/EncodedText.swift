@@ -17,7 +17,8 @@ enum EncodedText {
     ///
     /// Returns `nil` if the text does not consist of such words.
     static func words(_ text: String) -> MediaParameters.Value? {
-        var (bytes, charset) = ([UInt8](), "")
+        var bytes = [UInt8]()
+        var charset = ""
         for word in text.utf8.split(whereSeparator: { $0 == 0x20 || $0 == 0x09 }) {
             let parts = word.split(separator: 0x3f, omittingEmptySubsequences: false).map {
                 String(decoding: $0, as: UTF8.self)

@@ -43,7 +43,8 @@ struct FormReader {
                     if hasCandidate { ignore(takesData ? replaceable : IgnoredPart(headers)) }
                     guard takesData else { continue }
                     if !isNamed { replaceable = IgnoredPart(headers) }
-                    (hasCandidate, isSettled) = (true, isNamed)
+                    hasCandidate = true
+                    isSettled = isNamed
                     return .file(headers)
                 case .data(let bytes): if takesData { return .data(bytes) }
                 case .partEnd:

@@ -41,7 +41,9 @@ enum MediaParameters {
         let word = 0..<header.position(of: 0x3b, in: header.indices)
         // Some clients send parameters alone: `filename="x"`.
         var at = header.position(of: 0x3d, in: word) < word.upperBound ? 0 : word.upperBound + 1
-        var (plain, extended, count) = (Item?.none, [Item](), 0)
+        var plain = Item?.none
+        var extended = [Item]()
+        var count = 0
         let length = name.utf8CodeUnitCount
         while at < header.count, count < countLimit {
             defer { at += 1 }
@@ -79,7 +81,9 @@ enum MediaParameters {
         var sections: [String: Item] = [:]
         for item in items.reversed() { sections[text(header, item.name)] = item }
         if let whole = sections[""] { sections = ["0*": whole] }
-        var (bytes, charset, number) = ([UInt8](), String?.none, 0)
+        var bytes = [UInt8]()
+        var charset = String?.none
+        var number = 0
         while let item = sections["\(number)*"] ?? sections["\(number)"] {
             var part = unquoted(item, header)
             if sections["\(number)*"] != nil {
@@ -87,7 +91,8 @@ enum MediaParameters {
                     separator: 0x27, maxSplits: 2, omittingEmptySubsequences: false)
                 if number == 0 {
                     guard fields.count == 3 else { return .undecodable }
-                    (charset, part) = (String(decoding: fields[0], as: UTF8.self), Array(fields[2]))
+                    charset = String(decoding: fields[0], as: UTF8.self)
+                    part = Array(fields[2])
                 }
                 part = PercentDecoding.unescape(part)
             }

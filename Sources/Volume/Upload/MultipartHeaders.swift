@@ -107,7 +107,9 @@ public struct MultipartHeaders: Sendable, Equatable {
     mutating func takeName(_ value: MediaParameters.Value?) {
         switch value {
         case .text(let name): filename = name
-        case .guessed(let name): (filename, doubt) = (name, doubt ?? .guessedName)
+        case .guessed(let name):
+            filename = name
+            doubt = doubt ?? .guessedName
         case .undecodable: doubt = .nameCharset
         case nil: break
         }

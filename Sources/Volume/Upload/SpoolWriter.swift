@@ -164,7 +164,8 @@ final class SpoolWriter {
             discard()
             return completion(.success(file))
         }
-        (onWritten, onFinish) = (nil, completion)
+        onWritten = nil
+        onFinish = completion
         closePiece()
         settle()
     }
@@ -172,8 +173,11 @@ final class SpoolWriter {
     /// Drops the data, and returns its memory to the budget once no disk job uses it.
     func discard() {
         isDiscarded = true
-        (filling, waiting, spare) = (ByteBuffer(), [], nil)
-        (onWritten, onFinish) = (nil, nil)
+        filling = ByteBuffer()
+        waiting = []
+        spare = nil
+        onWritten = nil
+        onFinish = nil
         guard writingBytes == nil else { return }
         _ = spoolState.take()
         if charged > 0 { budget.release(charged) }
@@ -184,8 +188,10 @@ final class SpoolWriter {
         guard writingBytes == nil else { return }
         guard !waiting.isEmpty else { return complete() }
         let piece = waiting.removeFirst()
-        (writingBytes, hasSpool) = (piece.storageCapacity, true)
-        let (spoolState, volume) = (spoolState, context.volume)
+        writingBytes = piece.storageCapacity
+        hasSpool = true
+        let spoolState = spoolState
+        let volume = context.volume
         context.onDisk({ try spoolState.write(piece, volume) }) { [self] result in
             writingBytes = nil
             if !isShort, piece.readableBytes >= SpoolWriter.pieceBytes { spare = piece }
@@ -195,7 +201,8 @@ final class SpoolWriter {
 
     private func written(_ result: Result<Void, NeedleError>) {
         guard !isDiscarded else { return discard() }
-        let (onWritten, onFinish) = (onWritten, onFinish)
+        let onWritten = onWritten
+        let onFinish = onFinish
         if case .failure(let error) = result {
             discard()
             onFinish?(.failure(error))

@@ -116,11 +116,16 @@ final class PreparedUpload: Sendable {
     /// Copies an upload with a new body, keeping the MD5 of the original bytes.
     init(_ upload: PreparedUpload, replacingBody bytes: ByteBuffer) {
         var content = upload.content
-        (content.body, content.checksum) = (.bytes(bytes), nil)
+        content.body = .bytes(bytes)
+        content.checksum = nil
         self.content = content
         size = UInt64(bytes.readableBytes)
-        (name, mime, contentMD5) = (upload.name, upload.mime, upload.contentMD5)
-        (sentName, sentMime, ignored) = (upload.sentName, upload.sentMime, upload.ignored)
+        name = upload.name
+        mime = upload.mime
+        contentMD5 = upload.contentMD5
+        sentName = upload.sentName
+        sentMime = upload.sentMime
+        ignored = upload.ignored
     }
 
     private static func digest(
@@ -303,7 +308,8 @@ final class UploadContext: Sendable {
 
     /// Stores an upload only if the volume has or had its key.
     private func overwrite(with upload: PreparedUpload, for client: ChangeClient) {
-        let (key, pool) = (head.fileID.key, handler.directories[volume].disk)
+        let key = head.fileID.key
+        let pool = handler.directories[volume].disk
         exchange.loop.run({ [volume] in try volume.isKnown(key) }, on: pool) { [self] result in
             guard case .success(false) = result else { return write(upload, for: client) }
             fail(ToolGuard.newFileRefusal(volume.id))
@@ -314,7 +320,8 @@ final class UploadContext: Sendable {
     func write(_ upload: PreparedUpload, for client: ChangeClient) {
         guard head.limits != nil else { return submit(upload, for: client) }
         // The precondition alone would let the token bring back a file that was deleted.
-        let (key, pool) = (head.fileID.key, handler.directories[volume].disk)
+        let key = head.fileID.key
+        let pool = handler.directories[volume].disk
         exchange.loop.run({ [volume] in try volume.isKnown(key) }, on: pool) { [self] result in
             switch result {
             case .success(false): submit(upload, for: client)
@@ -326,8 +333,10 @@ final class UploadContext: Sendable {
 
     private func submit(_ upload: PreparedUpload, for client: ChangeClient) {
         var mutation = head.mutation
-        (mutation.kind, mutation.client) = (.put(upload.content), client)
-        (mutation.sentName, mutation.sentMime) = (upload.sentName, upload.sentMime)
+        mutation.kind = .put(upload.content)
+        mutation.client = client
+        mutation.sentName = upload.sentName
+        mutation.sentMime = upload.sentMime
         handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
             switch outcome {
             case .success(let receipt): respond(upload, receipt)

@@ -147,7 +147,8 @@ final class DirectUpload: Sendable {
         guard let admission = handler.replicas.admitAlone(volume) else {
             var mutation = Mutation(
                 .put(NeedleContent(body: .bytes(data), name: name, mime: mime)), fileID)
-            (mutation.sentName, mutation.sentMime) = (name, mime)
+            mutation.sentName = name
+            mutation.sentMime = mime
             mutation.client = ChangeClient(exchange)
             return handler.path.submit(mutation, to: volume, on: exchange.loop) { [self] outcome in
                 switch outcome {

@@ -46,7 +46,9 @@ final class UploadHead: Sendable {
         form = .member(stamp, fieldBytes: fieldBytes)
         raw = MultipartHeaders()
         contentMD5 = ""
-        (lastModified, ttl, isChunkManifest) = (nil, .none, false)
+        lastModified = nil
+        ttl = .none
+        isChunkManifest = false
         var mutation = Mutation(.check, fileID)
         mutation.origin = .member(stamp)
         self.mutation = mutation
@@ -134,7 +136,8 @@ final class UploadHead: Sendable {
     /// Returns whether a content type is `multipart/form-data`, ignoring case.
     static func isForm(_ type: Span<UInt8>) -> Bool {
         let name: StaticString = "multipart/form-data"
-        let (all, length) = (type.trimming(type.indices), name.utf8CodeUnitCount)
+        let all = type.trimming(type.indices)
+        let length = name.utf8CodeUnitCount
         let end = all.lowerBound + length
         guard all.count >= length, matches(type, all.lowerBound..<end, name) else { return false }
         // A form with a wrong separator must not be stored whole, as if it were the file.

@@ -21,7 +21,8 @@ struct UploadResponse {
     /// Counts the upload and sends the response; called on the event loop.
     func send(to request: HTTPRequest, _ exchange: Exchange, from handler: WriteHandler) {
         handler.counters.count(handler.counters.writes)
-        let (tag, isPretty) = (EntityTag(checksum), request.wantsPretty)
+        let tag = EntityTag(checksum)
+        let isPretty = request.wantsPretty
         var buffer = exchange.takeRecordBuffer(capacity: 256)
         if isPretty || !tag.withSpan({ writePlainJSON(tag: $0, into: &buffer) }) {
             buffer.writeBytes(json(pretty: isPretty).bytes)

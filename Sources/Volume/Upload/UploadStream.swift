@@ -70,7 +70,8 @@ final class UploadStream: BodySink {
         writer.finish { [context, fields, ignored = form?.ignored ?? []] result in
             switch result {
             case .success(var file):
-                (file.fields, file.ignored) = (fields, ignored)
+                file.fields = fields
+                file.ignored = ignored
                 context.store(streamed: file, for: client)
             case .failure(let error): context.fail(error)
             }

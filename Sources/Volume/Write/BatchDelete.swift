@@ -12,7 +12,8 @@ extension WriteHandler {
 
     /// Handles `/delete?fid=…&fid=…`: deletes many files and reports a result for each.
     package func batchDelete(_ request: HTTPRequest, _ exchange: Exchange) {
-        let (ids, inputEnd) = (request.query.all("fid"), exchange.inputEnd)
+        let ids = request.query.all("fid")
+        let inputEnd = exchange.inputEnd
         Task {
             var json = JSONWriter(pretty: request.wantsPretty)
             var results: [(String, UInt64, String?)] = []

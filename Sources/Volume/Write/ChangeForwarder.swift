@@ -92,7 +92,8 @@ private struct ForwardAttempt {
             case .success(let response) where response.status < 500:
                 return outcome(of: response, from: address)
             case .success(let response):
-                (failure, mutation.isRepeated) = (ChangeError(response, from: address), true)
+                failure = ChangeError(response, from: address)
+                mutation.isRepeated = true
             case .failure(let error):
                 failure = .replicas(error.description)
                 if !error.isBeforeSending { mutation.isRepeated = true }

@@ -122,7 +122,8 @@ extension WriteHandler {
         // protects a file that the client has uploaded in its place meanwhile.
         var rest = mutation
         if rest.isAbandoned {
-            (rest.client, rest.conditions) = (nil, ConditionalRequest())
+            rest.client = nil
+            rest.conditions = ConditionalRequest()
             rest.conditions?.ifMatch = "\"\(PreparedUpload.eTag(needle.checksum))\""
         }
         switch deleted {

@@ -47,7 +47,8 @@ enum MemberMessage {
         _ mutation: Mutation, _ stamp: ChangeStamp, to address: String, token: String?,
         pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {
-        var (fields, body) = (ByteBuffer(), ReplicaUpload.Body.bytes(ByteBuffer()))
+        var fields = ByteBuffer()
+        var body = ReplicaUpload.Body.bytes(ByteBuffer())
         if case .put(let content) = mutation.kind {
             fields =
                 mutation.copy == nil

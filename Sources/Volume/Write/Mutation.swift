@@ -71,7 +71,8 @@ package struct Mutation: Sendable {
         } else {
             self.init(.delete, FileID(volume: volume, key: copy.change.key, cookie: 0))
         }
-        (origin, self.copy) = (.mirror, copy)
+        origin = .mirror
+        self.copy = copy
     }
 
     /// Marks the change as one that another member has sent with this stamp.
@@ -155,7 +156,8 @@ package struct Mutation: Sendable {
     private func condition(of content: NeedleContent, isRepeated: Bool) -> NeedleCondition? {
         guard let conditions else { return nil }
         guard isRepeated else { return conditions.allowChange }
-        let (checksum, length) = (content.checksum ?? content.body.checksum, content.body.length)
+        let checksum = content.checksum ?? content.body.checksum
+        let length = content.body.length
         return { found in
             found?.checksum == checksum && found?.length == length
                 || conditions.allowChange(of: found)

@@ -186,7 +186,8 @@ final class ReplicatedWrite: Change {
     /// Records that a replica may have applied the change.
     private func note(deleted size: UInt64?) {
         progress.withLock {
-            ($0.mayHaveEffect, $0.deletedSize) = (true, $0.deletedSize ?? size)
+            $0.mayHaveEffect = true
+            $0.deletedSize = $0.deletedSize ?? size
         }
     }
 

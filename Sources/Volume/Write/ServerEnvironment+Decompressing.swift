@@ -24,7 +24,9 @@ extension ServerEnvironment {
         isCompressed: Bool, _ read: (_ offset: UInt64, _ count: Int) throws -> ByteBuffer
     ) throws -> (length: UInt64, checksum: UInt32) {
         let inflater = isCompressed ? try Inflater(nil) : nil
-        var (offset, length, checksum) = (UInt64(0), UInt64(0), UInt32(0))
+        var offset = UInt64(0)
+        var length = UInt64(0)
+        var checksum = UInt32(0)
         while case let stored = try read(offset, Inflater.inputBytes), stored.readableBytes > 0 {
             offset += UInt64(stored.readableBytes)
             inflater?.feed(stored)

@@ -1,7 +1,7 @@
 import HTTPClient
 import Model
 import Needles
-internal import PeerCalls
+import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
@@ -50,7 +50,8 @@ final class ServerEnvironment: ReplicaEnvironment {
     ///
     /// The request names volume 0, which never exists, so a healthy peer responds "wrong epoch".
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
-        let (loop, id) = (loops.next(), FileID(volume: 0, key: 1, cookie: 0))
+        let loop = loops.next()
+        let id = FileID(volume: 0, key: 1, cookie: 0)
         loop.execute { [peers] in
             peers.probe(peer, id, ChangeStamp(epoch: 0, version: 0), on: loop) { outcome, _ in
                 switch outcome {

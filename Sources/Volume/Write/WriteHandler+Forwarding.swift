@@ -136,7 +136,8 @@ extension WriteHandler {
             address: location,
             head: ClientRequest.head(
                 "DELETE", Forwarding.path(of: request), to: location, headers: headers))
-        (message.timeout, message.isForClient) = (Forwarding.timeout, true)
+        message.timeout = Forwarding.timeout
+        message.isForClient = true
         path.peers.http.send(message, on: exchange.loop) { result in
             switch result {
             case .success(let response): self.relay(response, exchange, request)

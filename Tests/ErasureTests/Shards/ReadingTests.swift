@@ -73,7 +73,9 @@ import Testing
 
     @Test func anUnreadableBaseFailsQuicklyAndRecovers() {
         let base = all.base()
-        (all[0].condition, all[1].condition, all[2].condition) = (.hung, .down, .down)
+        all[0].condition = .hung
+        all[1].condition = .down
+        all[2].condition = .down
         let start = all.seconds
         for _ in 0..<3 { #expect(base.outcome == "unreachable") }
         #expect(all.seconds == start + 10)
@@ -119,7 +121,8 @@ import Testing
         read.encoding.baseSize += 8
         expectError(.notFound, "another attempt") { try host.read(read) }
         for (first, count) in [(-1, 1), (0, 0), (8, 1), (0, 65), (Int.max, 1), (1, Int.min)] {
-            (read.firstPage, read.pageCount) = (first, count)
+            read.firstPage = first
+            read.pageCount = count
             expectError(.refused, "it has 8, and a read takes 1 to 64") { try host.read(read) }
         }
         read.number = 6

@@ -45,7 +45,8 @@ import Testing
     }
 
     @Test func aShardThatIsRemovedDuringItsCheckIsNotConfirmed() throws {
-        let (host, old) = (server.host, try server.verify(5))
+        let host = server.host
+        let old = try server.verify(5)
         expectError(.failed, "during its check") {
             try host.perform(.verify(old.id)) { _ in
                 _ = try? host.perform(.remove(old.id, nonce: old.nonce))
@@ -96,7 +97,8 @@ import Testing
         try server.disk.open(server.path(5), .readWrite).truncate(to: 300)
         server.host.tick(directory: 0)
         #expect(server.status(5)?.isDamaged == true)
-        (all[0].condition, all[1].condition) = (.down, .down)
+        all[0].condition = .down
+        all[1].condition = .down
         #expect(all.base().outcome == "right")
         try server.disk.remove(server.path(5))
         server.host.tick(directory: 0)
@@ -108,7 +110,8 @@ import Testing
         server.restart()
         let first = try server.verify(5)
         server.flip(5, page: 0)
-        (all[0].condition, all[1].condition) = (.down, .down)
+        all[0].condition = .down
+        all[1].condition = .down
         #expect(all.base().outcome == "right")
         expectError(.stale, "meanwhile") { try remove(first) }
         #expect(first.diskID == 0 && server.status(5)?.diskID == 1)

@@ -39,7 +39,8 @@ import Testing
     }
 
     @Test func lostShardsAreRebuiltIntoDifferentDirectories() throws {
-        (all[1].condition, all[5].condition) = (.down, .down)
+        all[1].condition = .down
+        all[5].condition = .down
         _ = try all[0].host.perform(all.rebuild([1, 5], to: 6))
         #expect(empty.files == [empty.path(1, in: 0), empty.path(5, in: 1)])
         #expect(empty.files.map(empty.disk.content) == [1, 5].map(all.sample.file))
@@ -62,7 +63,10 @@ import Testing
         func write() throws { _ = try all[0].host.perform(all.rebuild([0, 1], to: 6)) }
         empty.disk.state.withLock { $0.isFull = true }
         expectError(.failed, "No space left") { try write() }
-        empty.disk.state.withLock { ($0.isFull, $0.failNextSync) = (false, DiskError.deviceFailed) }
+        empty.disk.state.withLock {
+            $0.isFull = false
+            $0.failNextSync = DiskError.deviceFailed
+        }
         expectError(.failed, "fdatasync") { try write() }
         expectError(.cancelled, "at 1000") {
             try all[0].host.perform(all.rebuild([0], to: 6)) { (bytes) throws(StepError) in
@@ -98,7 +102,8 @@ import Testing
     }
 
     @Test func aReceiverChecksWhatItIsSent() throws {
-        let (sample, host) = (all.sample, empty.host)
+        let sample = all.sample
+        let host = empty.host
         let sink = try host.receive(sample.upload(0))
         for wrong in [[], sample.pieces[0][1], sample.pieces[1][0], sample.pieces[0][0] + [0]] {
             expectError(.failed, "are not its pages") { try sink.append(wrong) }
@@ -126,7 +131,8 @@ import Testing
     @Test func aPowerCutDuringAMoveBetweenDirectoriesLeavesAWholeShard() throws {
         var completed = 0
         for round in 0..<80 {
-            (empty.disk, empty.rooms[0].refusal) = (SimulatedDisk(), nil)
+            empty.disk = SimulatedDisk()
+            empty.rooms[0].refusal = nil
             empty.restart()
             try all.sample.store(0, on: empty.host)
             empty.rooms[0].refusal = "is being drained"

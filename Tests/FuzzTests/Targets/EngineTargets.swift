@@ -56,7 +56,8 @@ enum EngineTargets {
             }
             return try? receiver.finish()
         }
-        let (whole, cut) = (take(max(bytes.count, 1)), take(step))
+        let whole = take(max(bytes.count, 1))
+        let cut = take(step)
         precondition(whole?.key == cut?.key, "cutting changes the record")
         guard let whole, case .write(let content) = whole.change,
             case .bytes(let data) = content.body

@@ -53,9 +53,9 @@ enum ErasureTargets {
         var shards = intact
         // The fuzzer could forge a checksum with four changes after the first.
         for _ in 0..<4 where !input.isEmpty {
-            let (number, offset, change) = (
-                Int(input.byte()) % ratio.total, input.word(), input.byte()
-            )
+            let number = Int(input.byte()) % ratio.total
+            let offset = input.word()
+            let change = input.byte()
             guard offset < shards[number].count else { continue }
             shards[number][offset] ^= change
             if change == 0 { shards[number].removeSubrange(offset...) }

@@ -124,7 +124,10 @@ import Testing
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededGenerator(seed: seed)
         let access = AccessControl()
-        let masters = try await Masters { ($0.access, $0.disableHTTP) = (access, disablesHTTP) }
+        let masters = try await Masters {
+            $0.access = access
+            $0.disableHTTP = disablesHTTP
+        }
         let server = server(0, in: "dc0")
         try await masters.cores[0].report(server.report, from: server)
         for _ in 0..<40 {

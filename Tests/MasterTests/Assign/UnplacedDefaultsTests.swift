@@ -22,7 +22,8 @@ import Testing
 
     @Test func aForcedRuleIsNoted() async throws {
         try await withMaster { master in
-            let (core, server) = (master.core, FakeServer("a:1"))
+            let core = master.core
+            let server = FakeServer("a:1")
             try await core.report(server.report, from: server)
             try await core.awaitCatalog()
             _ = try await http(master.port, "POST", "/col/rule?collection=c&disk=ssd&force=true")

@@ -42,10 +42,11 @@ private struct FixedMap: ClusterMap {
         let info = VolumeInfo(
             id: 1, replication: try ReplicaPlacement(parsing: replication),
             ttl: try TimeToLive(parsing: ttl), fileCount: 1, modifiedAtSecond: 1_000_000)
-        var (row, status) = (
-            VolumeRow(info, stage: .established, mode: .epochs), ReplicaStatus(openID: 1)
-        )
-        (status.phase, status.isWitness, status.hasFingerprints) = (.active, true, true)
+        var row = VolumeRow(info, stage: .established, mode: .epochs)
+        var status = ReplicaStatus(openID: 1)
+        status.phase = .active
+        status.isWitness = true
+        status.hasFingerprints = true
         for server in connectedServers {
             catalog.apply(.putDirectory(server.directories[0]))
             guard server.key < 2 else { continue }
@@ -96,7 +97,8 @@ private struct FixedMap: ClusterMap {
     /// Gives `c` a replica too.
     mutating func add(_ role: CatalogReplica.Role?) throws {
         var replica = open[0]
-        (replica.server, replica.directory) = (FixedMap.server(2), DirectoryID("c"))
+        replica.server = FixedMap.server(2)
+        replica.directory = DirectoryID("c")
         open.append(replica)
         try edit { $0.force(role, for: DirectoryID("c")) }
     }
@@ -188,7 +190,8 @@ private struct FixedMap: ClusterMap {
         #expect(map.issues == [.readOnly])
         map.open[0].isMarkedReadOnly = true
         try map.edit { $0.enterCompatibility() }
-        (map.open[0].status, map.open[1].status) = (nil, nil)
+        map.open[0].status = nil
+        map.open[1].status = nil
         #expect(map.issues.contains(.inactive))
         for key in 0..<2 { map.open[key].server = FixedMap.server(key, isLegacy: true) }
         #expect(map.issues == [.marked, .compatibility] && map.health.isHealthy)

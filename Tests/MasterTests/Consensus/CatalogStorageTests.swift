@@ -48,12 +48,14 @@ import Testing
     }
 
     @Test func onlyTheFirstEncodingRaisesTheFormatAndARecoveryKeepsIt() throws {
-        var (state, row) = (MasterState(), Self.row(1, ["a"]))
+        var state = MasterState()
+        var row = Self.row(1, ["a"])
         _ = state.apply(.enableCatalog(authority: 7))
         _ = state.apply(.changeCatalog([.put(row)]))
         #expect(MasterCommand.changeCatalog([.put(row)]).encoded[1] == 10)
         #expect(state.formatLevel == 1 && state.encoded[0] == 3)
-        (row.revision, row.encodings.retired) = (1, [5])
+        row.revision = 1
+        row.encodings.retired = [5]
         _ = state.apply(.changeCatalog([.put(row)]))
         // The retirement may never have been committed.
         _ = state.apply(.enableCatalog(authority: 8))
@@ -79,15 +81,19 @@ import Testing
             case 1:
                 var row = DirectoryRow(name: "d\(id)", serverID: "s", url: "h:\(step)")
                 if step % 3 == 0 { row.unconvertedVolumes = [id, .max] }
-                if step % 2 == 0 { (row.publicURL, row.grpcPort) = ("p:\(step)", UInt16(step)) }
-                (row.path, row.dataCenter, row.rack, row.lastSeen) = (
-                    "/é", "dc", "r", random.next()
-                )
-                (change, directories[row.id]) = (.putDirectory(row), row)
+                if step % 2 == 0 {
+                    row.publicURL = "p:\(step)"
+                    row.grpcPort = UInt16(step)
+                }
+                row.path = "/é"
+                row.dataCenter = "dc"
+                row.rack = "r"
+                row.lastSeen = random.next()
+                change = .putDirectory(row)
+                directories[row.id] = row
             case 2:
-                (change, directories[DirectoryID("d\(id)")]) = (
-                    .dropDirectory(DirectoryID("d\(id)")), nil
-                )
+                change = .dropDirectory(DirectoryID("d\(id)"))
+                directories[DirectoryID("d\(id)")] = nil
             default:
                 var row = Self.randomRow(id, &random)
                 row.revision = revision
@@ -127,7 +133,8 @@ import Testing
     }
 
     @Test func aNewAuthorityVoidsWhatMayBeOutOfDate() throws {
-        var (kept, deleted) = (Self.row(1, ["a", "b"]), Self.row(999, ["a"]))
+        var kept = Self.row(1, ["a", "b"])
+        var deleted = Self.row(999, ["a"])
         kept.force(.redundant, for: DirectoryID("c"))
         deleted.force(.deleted)
         var state = MasterState()
@@ -207,7 +214,9 @@ import Testing
         expected.revision = 1
         #expect(catalog[70_000] == expected)
         var directory = DirectoryRow(name: "a", serverID: "s", url: "10.0.0.5:8080")
-        (directory.path, directory.dataCenter, directory.rack) = ("/data", "dc1", "rack1")
+        directory.path = "/data"
+        directory.dataCenter = "dc1"
+        directory.rack = "rack1"
         directory.lastSeen = 1_800_000_000
         #expect(catalog.directories == [directory.id: directory])
     }
@@ -228,7 +237,9 @@ import Testing
         expected.list(.sample(0xA1), isReady: true)
         expected.list(
             Encoding(id: 0xB2, kind: .seaweedFS, ratio: .standard, startedAt: 6), isReady: false)
-        (expected.retired, expected.domain, expected.wasConverted) = ([300], .rack, true)
+        expected.retired = [300]
+        expected.domain = .rack
+        expected.wasConverted = true
         expected.plainReplication = ReplicaPlacement(stored: 1)
         #expect(state.catalog[3]?.encodings == expected)
     }

@@ -214,7 +214,9 @@ import Testing
     }
 
     @Test func holdersAreKnownWhereTheyWereSet() {
-        let (one, two, three) = (DirectoryID("1"), DirectoryID("2"), DirectoryID("3"))
+        let one = DirectoryID("1")
+        let two = DirectoryID("2")
+        let three = DirectoryID("3")
         var state = MasterState()
         #expect(state.legacyMembership.include(three, of: 5))
         #expect(state.apply(.setLegacyMembers(5, [one, two, one])) == .legacyMembersSet)

@@ -24,7 +24,10 @@ struct ManagedCluster: Sendable {
             id: 3, replication: try ReplicaPlacement(parsing: replication), size: 1000,
             fileCount: 10)
         for server in servers {
-            server.state.withLock { ($0.takesDirectives, $0.others) = (true, servers) }
+            server.state.withLock {
+                $0.takesDirectives = true
+                $0.others = servers
+            }
         }
         for server in servers.prefix(volume.replication.copies) { server.add(volume) }
         try await self.init(servers, masters: masters, change: change)
@@ -35,7 +38,8 @@ struct ManagedCluster: Sendable {
         _ servers: [FakeServer], masters: MemoryCluster,
         change: (inout MasterConfiguration) -> Void = { _ in }
     ) async throws {
-        (self.servers, self.masters) = (servers, masters)
+        self.servers = servers
+        self.masters = masters
         core = try await makeCore(state: masters, change: change)
         for server in servers { try await core.report(server.report, from: server) }
     }

@@ -155,7 +155,8 @@ extension MasterCore {
 @Suite struct DeletedCollectionTests {
     @Test func serversThatWereAwayDeleteTheirVolumesWhenTheyAreBack() async throws {
         let core = try await makeCore()
-        let (here, away) = (FakeServer("a:1", slots: ["": 20]), FakeServer("b:1"))
+        let here = FakeServer("a:1", slots: ["": 20])
+        let away = FakeServer("b:1")
         here.add(VolumeInfo(id: 1, collection: "pics"))
         for id in 2...3 { away.add(VolumeInfo(id: VolumeID(id), collection: "pics", fileCount: 9)) }
         away.add(VolumeInfo(id: 4))
@@ -163,7 +164,8 @@ extension MasterCore {
         await settled { core.topology.catalog.volumeCount == 4 }
         // One that stops says that it has nothing, and goes.
         var finalHeartbeat = away.report
-        (finalHeartbeat.volumes, finalHeartbeat.directorySlots) = ([], [])
+        finalHeartbeat.volumes = []
+        finalHeartbeat.directorySlots = []
         try await core.report(finalHeartbeat, from: away)
         core.disconnected(away.id)
         #expect(try await core.deleteCollection("pics"))

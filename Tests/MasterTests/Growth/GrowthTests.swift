@@ -93,7 +93,8 @@ import WireMessages
         let one = [100, 28, 8, 1].map { GrowthRule.volumes(copies: 1, free: $0) }
         let two = [100, 16, 1].map { GrowthRule.volumes(copies: 2, free: $0) }
         #expect(one == [7, 7, 2, 1] && two == [6, 2, 1])
-        var (free, collections) = (100, 0)
+        var free = 100
+        var collections = 0
         while free > 0 {
             free -= GrowthRule.volumes(copies: 1, free: free, others: collections)
             collections += 1
@@ -192,9 +193,8 @@ import WireMessages
 
     @Test func growsWhereItIsAskedFor() async throws {
         let core = try await makeCore()
-        let (here, there) = (
-            FakeServer("a:1", dataCenter: "here"), FakeServer("b:1", dataCenter: "there")
-        )
+        let here = FakeServer("a:1", dataCenter: "here")
+        let there = FakeServer("b:1", dataCenter: "there")
         try await core.report(here.report, from: here)
         try await core.report(there.report, from: there)
         #expect(try await core.assign(assignRequest(dataCenter: "here")).target.url == "a:1")
@@ -227,7 +227,8 @@ import WireMessages
 
     @Test func aLayoutThatLostHalfItsVolumesGetsMoreAfterAWhile() async throws {
         let core = try await makeCore()
-        let (one, two) = (FakeServer("a:1", slots: ["": 7]), FakeServer("b:1", slots: ["": 9]))
+        let one = FakeServer("a:1", slots: ["": 7])
+        let two = FakeServer("b:1", slots: ["": 9])
         for id in 1...6 { one.add(VolumeInfo(id: VolumeID(id))) }
         two.add(VolumeInfo(id: 7))
         try await core.report(one.report, from: one)

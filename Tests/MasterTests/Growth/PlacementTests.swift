@@ -129,7 +129,8 @@ import Testing
     /// `Placement`, `ReplicaPlacement.fit` and `ReplicaPlacement.allows` each implement the `xyz` rule.
     @Test(arguments: UInt64(1)...4) func theThreePlacementRulesAgree(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
-        var (placed, refused) = (0, 0)
+        var placed = 0
+        var refused = 0
         for round in 0..<50 {
             let servers = PlacementTests.randomServers(&random).filter { $0.free > 0 }
             for digits in 0..<27 {

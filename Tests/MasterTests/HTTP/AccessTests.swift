@@ -93,7 +93,8 @@ extension MasterConfiguration {
             let core = master.core
             try await core.awaitCatalog()
             var heartbeat = Heartbeat(server: ServerIdentity(id: "a", url: "a:1"))
-            (heartbeat.topologyID, heartbeat.isOrphaned) = (lost, true)
+            heartbeat.topologyID = lost
+            heartbeat.isOrphaned = true
             for _ in 0..<2 {
                 #expect(try await core.admitsOrphanedServer(heartbeat) == (lost != "SeaweedFS"))
             }

@@ -78,13 +78,15 @@ import WireMessages
     private func change(_ report: inout ServerReport, _ random: inout Seed) {
         let id = VolumeID(random.next() % 12 + 1)
         var shard = Encoding.sample(random.next() % 2 + 1).shard(Int(random.next() % 2), of: id + 4)
-        (shard.nonce, shard.isDamaged) = (random.next(), random.next() % 2 == 0)
+        shard.nonce = random.next()
+        shard.isDamaged = random.next() % 2 == 0
         report.shards[shard.id] = random.next() % 3 == 0 ? shard : nil
         var replica =
             report.replicas[id]
             ?? ListedReplica(
                 info: VolumeInfo(id: id, maxKey: 9), status: ReplicaStatus(openID: 1))
-        (report.replicas[id], report.absences[id]) = (nil, nil)
+        report.replicas[id] = nil
+        report.absences[id] = nil
         switch random.next() % 8 {
         case 0: break
         case 1: report.absences[id] = Absence(rawValue: UInt8(random.next() % 4))
@@ -110,7 +112,9 @@ import WireMessages
     @Test(arguments: [false, true])
     func theDigestsAgreeExactlyWhenTheListsDo(isLossy: Bool) throws {
         var random = Seed("heartbeat deltas")
-        var (stream, report, mismatches) = (Stream(), emptyReport(), 0)
+        var stream = Stream()
+        var report = emptyReport()
+        var mismatches = 0
         var earlier = stream.composer.full(report, topologyID: "t")
         _ = try stream.deliver(earlier)
         for _ in 0..<400 {
@@ -134,7 +138,8 @@ import WireMessages
     }
 
     @Test func anIdleServerSendsNoVolumes() throws {
-        var (stream, report) = (Stream(), emptyReport())
+        var stream = Stream()
+        var report = emptyReport()
         report.volumes = (1...90).map { VolumeInfo(id: $0) }
         _ = stream.composer.full(report, topologyID: "t")
         let early = stream.composer.changes(report, topologyID: "t", isDue: false)

@@ -36,14 +36,20 @@ import WireMessages
     }
 
     private let list = MasterPb_Heartbeat.with {
-        ($0.ip, $0.port, $0.maxVolumeCounts) = ("a", 1, ["": 1000])
+        $0.ip = "a"
+        $0.port = 1
+        $0.maxVolumeCounts = ["": 1000]
         $0.volumes = (1...60).map { id in
-            .with { ($0.id, $0.collection) = (id, String(repeating: "c", count: 100)) }
+            .with {
+                $0.id = id
+                $0.collection = String(repeating: "c", count: 100)
+            }
         }
     }
 
     @Test func onlyChangedEntriesAreDecodedInAnyOrder() throws {
-        var (stream, message) = (Stream(), list)
+        var stream = Stream()
+        var message = list
         #expect(try stream.deliver(message) == 60)
         #expect(try stream.deliver(.with { $0.hasNoEcShards_p = true }) == 0)
         message.volumes.reverse()
@@ -55,7 +61,8 @@ import WireMessages
 
     @Test func theTopologyEqualsThatOfWholeLists() throws {
         var random = SeededGenerator(seed: Seed("repeated lists").value)
-        var (short, whole) = (Stream(), Stream())
+        var short = Stream()
+        var whole = Stream()
         _ = (try short.deliver(list), try whole.deliver(list, remembers: false))
         for _ in 0..<200 {
             var message = list

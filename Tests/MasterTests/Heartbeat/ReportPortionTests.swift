@@ -73,7 +73,8 @@ import Testing
                     parts.disconnect(server.id)
                 } else if parts.serverKey(server.id) != nil, random.next() % 2 == 0 {
                     // what came since, without the whole
-                    (heartbeat.volumes, heartbeat.added) = (nil, heartbeat.volumes ?? [])
+                    heartbeat.added = heartbeat.volumes ?? []
+                    heartbeat.volumes = nil
                 }
                 let isFirst = parts.serverKey(server.id) == nil
                 for part in heartbeat.parts(of: 3, after: parts.server(id: server.id)) {

@@ -62,7 +62,8 @@ import Testing
     @Test func withoutItsStateAWideRangeIsSkipped() async throws {
         let range = RescueMargins.unknownVolumeIDs
         let core = try await core()
-        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
+        let one = FakeServer("a:1")
+        let two = FakeServer("b:1")
         one.add(VolumeInfo(id: 7))
         try await core.report(one.report, from: one)
         let first = memory.state.maxVolumeID

@@ -29,7 +29,8 @@ import Testing
     }
 
     @Test func aRenewalKeepsTheTimeOfTheLock() throws {
-        var (locks, lease) = (AdminLocks(), (token: Int64(0), time: Int64(0)))
+        var locks = AdminLocks()
+        var lease = (token: Int64(0), time: Int64(0))
         for time in [5 * second, 9 * second] {
             lease = try locks.lease(
                 "shell", token: lease.token, time: lease.time, client: "a", message: "", now: time)

@@ -139,7 +139,8 @@ extension Topology {
     @Test(arguments: [false, true])
     func aLostLeadershipBreaksTheResponse(isForwarded: Bool) async throws {
         try await withMasters { masters in
-            let (core, cluster) = (masters.cores[0], masters.cluster)
+            let core = masters.cores[0]
+            let cluster = masters.cluster
             let spaces = [UInt8](repeating: 0x20, count: 1 << 20)
             try await withVolumeHTTP { request, exchange in
                 ListingResponse.start(request, exchange, on: core, pretty: false) { stream in
@@ -229,7 +230,8 @@ extension Topology {
     @Test func aWaitingListingMovesToTheNextLeader() async throws {
         let limits = ListingLimits(smallReplicas: -1, slots: 1, queueTimeout: .seconds(600))
         let masters = try await Masters { $0.listingLimits = limits }
-        let (slots, ports) = (masters.cores[0].httpListings, masters.ports)
+        let slots = masters.cores[0].httpListings
+        let ports = masters.ports
         try await masters.cores[0].awaitCatalog()
         try await slots.acquire(limits)
         let direct = Task { try await http(ports[0], "GET", "/vol/status").status }
@@ -244,7 +246,8 @@ extension Topology {
 
     @Test(arguments: [false, true])
     func anElectionLeavesNoHalfMessage(hasBegun: Bool) async throws {
-        let (cluster, seed) = (MemoryCluster(), UInt64.random(in: 0 ... .max))
+        let cluster = MemoryCluster()
+        let seed = UInt64.random(in: 0 ... .max)
         let core = try await makeCore(state: cluster) {
             $0.listingLimits = ListingLimits(smallReplicas: 0, pieceBytes: 1)
         }

@@ -45,7 +45,8 @@ struct PageTests {
     func away() async throws {
         let state = MemoryCluster()
         let core = try await makeCore(state: state)
-        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
+        let one = FakeServer("a:1")
+        let two = FakeServer("b:1")
         one.add(VolumeInfo(id: 1, fileCount: 5))
         two.add(VolumeInfo(id: 2, fileCount: 5))
         try await report(one, to: core)
@@ -112,7 +113,8 @@ struct PageTests {
     @Test("Volumes are found by number, collection, server and state")
     func search() async throws {
         let core = try await makeCore()
-        let (one, two) = (FakeServer("alpha:1"), FakeServer("beta:1", rack: "R<9>"))
+        let one = FakeServer("alpha:1")
+        let two = FakeServer("beta:1", rack: "R<9>")
         for id in 1...30 as ClosedRange<VolumeID> {
             one.add(VolumeInfo(id: id, collection: id % 2 == 0 ? "Photos" : "", fileCount: 1))
         }

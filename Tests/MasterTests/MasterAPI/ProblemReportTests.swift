@@ -12,10 +12,12 @@ import WireMessages
 @Suite(.timeLimit(.minutes(2))) struct ProblemReportTests {
     @Test(arguments: ["reworded", "not used, not served, and it is unavailable"])
     func onlyTheKindOfAProblemBlocksADrain(text: String) async throws {
-        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let core = try await makeCore()
+        let server = FakeServer("a:1")
         let harmless: [DirectoryProblem.Kind] = [.unwritable, .missing, .damaged, .undeleted]
         for kind in DirectoryProblem.Kind.allCases {
-            var (message, report) = (MasterPb_Heartbeat(), server.report)
+            var message = MasterPb_Heartbeat()
+            var report = server.report
             message.reportedProblems = [DirectoryProblem(kind, in: "/data", text)]
             report.problems = message.reportedProblems
             try await core.report(report, from: server)
@@ -28,7 +30,8 @@ import WireMessages
 
     @Test(arguments: ["", "/data"])
     func filesThatCannotBeRemovedDoNotBlockADrain(path: String) async throws {
-        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let core = try await makeCore()
+        let server = FakeServer("a:1")
         var report = server.report
         report.problems = [DirectoryProblem(.undeleted, in: "/data", "read-only", volumes: [3])]
         for (id, state) in [(3, .done), (4, .stuck)] as [(VolumeID, DrainState)] {
@@ -40,7 +43,8 @@ import WireMessages
     }
 
     @Test func aDamagedOnlyReplicaNeedsARestore() async throws {
-        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let core = try await makeCore()
+        let server = FakeServer("a:1")
         server.add(VolumeInfo(id: 3, fileCount: 1))
         server.update { $0.takesDirectives = true }
         server.update { $0.statuses[3]?.damagedFiles = 1 }

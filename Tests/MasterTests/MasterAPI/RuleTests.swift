@@ -67,7 +67,8 @@ import Testing
     {
         var rule = try Self.rule("a", [.quota: "1GB", .tierAfter: "180d"])
         if hasRatio { try rule.set(.shards, to: "4+2") }
-        let (command, state) = (MasterCommand.changeCatalog([Self.adding(rule)]), Self.state(rule))
+        let command = MasterCommand.changeCatalog([Self.adding(rule)])
+        let state = Self.state(rule)
         #expect(try MasterCommand(decoding: command.encoded) == command)
         let restored = try MasterState(decoding: state.encoded, pages: state.pages)
         #expect(restored.format == .tiers && restored.catalog.rules.all == [rule])
@@ -95,7 +96,8 @@ import Testing
                 "\($0.name.text) \($0.flags)"
             }
         }
-        let (tenant, all) = ("user-* -replication=001", "* -disk=ssd")
+        let tenant = "user-* -replication=001"
+        let all = "* -disk=ssd"
         #expect(lost == [tenant, tenant, nil, all, all])
     }
 
@@ -146,7 +148,8 @@ import Testing
 
     @Test func theQuotaCountsLiveBytesOnceAndFollowsDeletesAndOutages() async throws {
         try await withMasters { masters in
-            let (core, port) = (masters.cores[0], masters.ports[1])
+            let core = masters.cores[0]
+            let port = masters.ports[1]
             let servers = ["a:1", "b:1"].map { FakeServer($0) }
             func report(deleted: UInt64) async throws {
                 for server in servers {

@@ -48,7 +48,8 @@ extension FakeServer {
     @Test(arguments: [(8, 0, 500), (16, 1, 500), (16, 8, 500), (8, 1, 8), (10, 1, 10), (96, 1, 96)])
     func onlyAFixedLimitCapsUsableSpace(slots: Int, volumes: Int, fitting: Int) async throws {
         let core = try await makeCore()
-        let (server, size) = (FakeServer("a:1", slots: ["": slots]), core.topology.volumeSizeLimit)
+        let server = FakeServer("a:1", slots: ["": slots])
+        let size = core.topology.volumeSizeLimit
         for number in 0..<volumes { server.add(VolumeInfo(id: VolumeID(number + 1), size: 0)) }
         var report = server.report
         report.directorySlots = [DirectorySlots(diskType: "", maxVolumes: slots)]

@@ -11,7 +11,8 @@ import Testing
 @Suite struct ReplicaTableTests {
     @Test func theChangesSinceAnyEarlierCopyAreExact() {
         var random = Seed("replica table")
-        var (table, model) = (ReplicaTable(), [VolumeID: ListedReplica]())
+        var table = ReplicaTable()
+        var model = [VolumeID: ListedReplica]()
         var copies = [(table, model)]
         for _ in 0..<300 {
             // Ids that are 251 apart share a page.
@@ -32,7 +33,8 @@ import Testing
     }
 
     @Test func lookupsAreRetriedSoonAndRefreshedAtALimitedRate() {
-        var (table, schedule) = (ReplicaTable(), LookupSchedule())
+        var table = ReplicaTable()
+        var schedule = LookupSchedule()
         for id in VolumeID(1)...301 {
             let info = VolumeInfo(id: id, replication: ReplicaPlacement(stored: id > 300 ? 0 : 1))
             table[id] = ListedReplica(info: info, status: nil)

@@ -20,7 +20,8 @@ import WireMessages
         let channels = PeerChannels(loops: .shared)
 
         init() async throws {
-            let (core, server) = (try await makeCore(), server)
+            let core = try await makeCore()
+            let server = server
             self.core = core
             let source = RemoteCalls(
                 volumeServer: { _ in server }, ping: { _, _ in 0 })

@@ -104,7 +104,8 @@ import WireMessages
 
     @Test func aMasterThatEndsTakesNoVolumesAlong() {
         let server = ServerLocation(url: "a:1", publicURL: "a:1", dataCenter: "", grpcPort: 0)
-        let (changes, start) = (PendingRemovals(), ContinuousClock.now)
+        let changes = PendingRemovals()
+        let start = ContinuousClock.now
         let both = LocationChange(server: server, added: [1, 2], removed: [3])
         #expect(changes.take(both, now: start) == LocationChange(server: server, added: [1, 2]))
         #expect(changes.settle(now: start + .seconds(2)).isEmpty)

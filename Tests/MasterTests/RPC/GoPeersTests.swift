@@ -101,7 +101,8 @@ import Testing
 
     @Test func volumeServersJoinGoAndComeBack() async throws {
         try await withCluster { cluster in
-            let (port, other) = (try FreePorts.pair().volume, try FreePorts.pair().volume)
+            let port = try FreePorts.pair().volume
+            let other = try FreePorts.pair().volume
             let first = try cluster.volume(port, rack: "r1")
             let second = try cluster.volume(other, rack: "r2")
             defer { for program in [first, second] { program.process.kill() } }

@@ -59,7 +59,8 @@ import WireMessages
         let server = FakeServer("127.0.0.1:8081")
         try await rpc.withMaster([server]) { _, channels, address in
             var delta = rpc.full(server)
-            (delta.hasNoVolumes_p, delta.replicaDigest) = (false, 0)
+            delta.hasNoVolumes_p = false
+            delta.replicaDigest = 0
             var wrong = delta
             wrong.replicaDigest = 1
             let messages = [rpc.full(server), delta, wrong, wrong, rpc.full(server), delta, wrong]
@@ -174,7 +175,8 @@ import WireMessages
     }
 
     @Test func whoMayNotUseTheGuardedPathsMayNotChangeAnythingHereEither() async throws {
-        let (near, far) = (FakeServer("127.0.0.1:8081"), FakeServer("127.0.0.1:8082"))
+        let near = FakeServer("127.0.0.1:8081")
+        let far = FakeServer("127.0.0.1:8082")
         for (id, server) in [near, far].enumerated() {
             server.add(VolumeInfo(id: VolumeID(id + 1), collection: "pics"))
         }

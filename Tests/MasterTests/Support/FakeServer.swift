@@ -39,7 +39,8 @@ final class FakeServer: VolumeServerPeer {
             var status = ReplicaStatus(openID: lastOpenID)
             status.phase = volume.replication.copies == 1 && !isJoining ? .single : .inactive
             status.hasFingerprints = true
-            (statuses[volume.id], absences[volume.id]) = (status, nil)
+            statuses[volume.id] = status
+            absences[volume.id] = nil
         }
     }
 
@@ -79,7 +80,8 @@ final class FakeServer: VolumeServerPeer {
         if state.takesDirectives {
             for (id, status) in state.statuses { report.replicas[id]?.status = status }
             report.absences = state.absences
-            (report.shards, report.level) = (state.shards, .shards)
+            report.shards = state.shards
+            report.level = .shards
         }
         return report
     }
@@ -226,7 +228,8 @@ final class FakeServer: VolumeServerPeer {
 
     /// Files are numbered from 1, so a replica has those of any with fewer.
     func countUniqueFiles(_ comparison: LegacyComparison) async throws(PeerError) -> UInt64 {
-        let (id, others) = (comparison.volume.id, comparison.others)
+        let id = comparison.volume.id
+        let others = comparison.others
         let own = state.withLock { $0.volumes[id]?.files ?? 0 }
         return own - min(own, others.compactMap { volume(id, on: $0)?.files }.max() ?? 0)
     }
@@ -258,13 +261,19 @@ final class FakeServer: VolumeServerPeer {
         else { return .failure(StepError(.stale, "volume \(id) was reopened")) }
         var files: UInt64 = 0
         switch directive.action {
-        case .fence: (status.epoch, status.phase) = (directive.epoch, .fenced)
+        case .fence:
+            status.epoch = directive.epoch
+            status.phase = .fenced
         case .activate(let activation):
             let phases: [VolumeMode: ReplicaPhase] = [.single: .single, .epochs: .active]
             status.phase = phases[activation.mode] ?? .compatibility
-            (status.epoch, status.isWitness, status.standby) = (directive.epoch, true, 0)
+            status.epoch = directive.epoch
+            status.isWitness = true
+            status.standby = 0
             volume.replication = activation.replication ?? volume.replication
-        case .standBy(let notice): (status.phase, status.standby) = (.inactive, notice.id)
+        case .standBy(let notice):
+            status.phase = .inactive
+            status.standby = notice.id
         case .reconcile: volume.fileCount = sources.first?.fileCount ?? volume.fileCount
         case .compare: files = volume.files - min(volume.files, sources.map(\.files).max() ?? 0)
         case .remove: state.calls.append("delete \(id)")
@@ -273,7 +282,8 @@ final class FakeServer: VolumeServerPeer {
         state.statuses[id] = status
         state.volumes[id] = directive.action == .remove ? nil : volume
         var reply = DirectiveReply(status: status)
-        (reply.digest, reply.files) = (ReplicaDigest(files: volume.files), files)
+        reply.digest = ReplicaDigest(files: volume.files)
+        reply.files = files
         return .success(reply)
     }
 }

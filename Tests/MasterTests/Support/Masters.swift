@@ -15,7 +15,9 @@ struct Masters {
     private let clients: [MasterClients]
 
     init(change: (inout MasterConfiguration) -> Void = { _ in }) async throws {
-        var (cores, servers, clients) = ([MasterCore](), [HTTPServer](), [MasterClients]())
+        var cores = [MasterCore]()
+        var servers = [HTTPServer]()
+        var clients = [MasterClients]()
         for node in 1...2 {
             let core = try makeMember(cluster, NodeID(node), change: change)
             let own = MasterClients(loops: .shared)
@@ -27,7 +29,9 @@ struct Masters {
             servers.append(server)
             clients.append(own)
         }
-        (self.cores, self.servers, self.clients) = (cores, servers, clients)
+        self.cores = cores
+        self.servers = servers
+        self.clients = clients
         ports = servers.map(\.port)
         cluster.has([1: "127.0.0.1:\(ports[0])", 2: "127.0.0.1:\(ports[1])"])
     }

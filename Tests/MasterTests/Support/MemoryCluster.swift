@@ -78,7 +78,8 @@ final class MemoryCluster: Sendable {
         // Its term begins with what it wants.
         let opened = kept.withLock { kept -> (@Sendable () -> Void)? in
             guard let opening = kept.leader.flatMap({ kept.openings[$0] }) else { return nil }
-            let (term, result) = (kept.term, kept.state.apply(opening.command))
+            let term = kept.term
+            let result = kept.state.apply(opening.command)
             return { opening.done(term, result) }
         }
         opened?()

@@ -64,7 +64,8 @@ func assignRequest(
 extension MasterConfiguration {
     /// Other tests may keep all threads busy for many seconds, and fake servers send no periodic heartbeats.
     mutating func extendTimeouts() {
-        (growthTimeout, reportTimeout) = (.seconds(300), .seconds(3600))
+        growthTimeout = .seconds(300)
+        reportTimeout = .seconds(3600)
         allocationTimeouts = allocationTimeouts.map { _ in .seconds(300) }
     }
 }
@@ -78,17 +79,19 @@ extension Heartbeat {
                 grpcPort: report.grpcPort, dataCenter: report.dataCenter, rack: report.rack,
                 directories: Set(report.directoryIDs.filter { !$0.isEmpty }),
                 disks: report.directoryIDs))
-        (held, closed) = (Set(report.heldVolumes), report.closedDirectories)
-        (paths, maxVolumes) = (report.directoryPaths, report.maxVolumes)
+        held = Set(report.heldVolumes)
+        closed = report.closedDirectories
+        paths = report.directoryPaths
+        maxVolumes = report.maxVolumes
         for (number, slots) in report.directorySlots.enumerated() {
             directorySlots[UInt32(number)] = slots
         }
-        (volumes, problems, diskSpace) = (
-            report.volumes, report.problems, report.diskSpace
-        )
-        (level, statuses, absences) = (
-            report.level, report.statuses, report.absences
-        )
+        volumes = report.volumes
+        problems = report.problems
+        diskSpace = report.diskSpace
+        level = report.level
+        statuses = report.statuses
+        absences = report.absences
         shards = ShardUpdate.group(report.shards.all, removed: nil)
         markedReadOnly = Set(report.replicas.all.filter(\.isMarked).map(\.info.id))
         largestKey =

@@ -13,7 +13,8 @@ extension VolumeRow {
             id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
             stage: stage, mode: mode, epoch: epoch, memberEpoch: memberEpoch,
             isResizing: isResizing, hasDiverged: hasDiverged, replicas: replicas ?? self.replicas)
-        (row.revision, row.encodings) = (revision, encodings)
+        row.revision = revision
+        row.encodings = encodings
         self = row
     }
 }

@@ -19,7 +19,8 @@ import Testing
         while !topology.outdated.isEmpty { topology.updateOutdated() }
         _ = topology.changes.take()
         var finalHeartbeat = Heartbeat(server.report)
-        (finalHeartbeat.volumes, finalHeartbeat.isStopping) = ([], true)
+        finalHeartbeat.volumes = []
+        finalHeartbeat.isStopping = true
         for part in finalHeartbeat.parts(after: topology.server(id: server.id)).prefix(applied) {
             try topology.take(part, from: ServerLink(server))
             // None of them is lost: the server only stops.
@@ -31,7 +32,8 @@ import Testing
     }
 
     @Test func aServerWhoseHeartbeatWaitsIsNotSilent() async throws {
-        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let core = try await makeCore()
+        let server = FakeServer("a:1")
         try await core.report(server.report, from: server)
         func silent() -> [ServerKey] {
             core.change { shared in
@@ -47,19 +49,20 @@ import Testing
         var scheduler = Scheduler(
             SchedulerSettings(repairDelay: nil, balanceInterval: nil, vacuumInterval: nil))
         var conditions = Conditions(now: .zero, wallSeconds: 1)
-        let (step, pause) = (
-            VolumeID(Scheduler.checkLimit), Scheduler.backlogPause * Scheduler.checkLimit
-        )
+        let step = VolumeID(Scheduler.checkLimit)
+        let pause = Scheduler.backlogPause * Scheduler.checkLimit
         scheduler.markDirty(1...1000)
         conditions.hasHeartbeatBacklog = true
         for _ in 0..<3 { #expect(scheduler.next(topology, conditions).wakeAt == pause) }
         #expect(!scheduler.isBusy(step) && scheduler.isBusy(step + 1))
-        (conditions.now, conditions.hasHeartbeatBacklog) = (pause, false)
+        conditions.now = pause
+        conditions.hasHeartbeatBacklog = false
         #expect(scheduler.next(topology, conditions).wakeAt == pause && !scheduler.isBusy(2 * step))
     }
 
     @Test func aSearchFindsEveryVolumeOfARareServer() {
-        var (layout, random) = (Layout(key: LayoutKey()), SeededGenerator(seed: 2))
+        var layout = Layout(key: LayoutKey())
+        var random = SeededGenerator(seed: 2)
         for id in VolumeID(0)..<1000 {
             let servers = ServerList((300..<307).contains(id) ? [1, 7] : [1, 9])
             layout.setWritable(
@@ -92,14 +95,17 @@ import Testing
 
     @Test func aPagedArrayBehavesAsAnArray() {
         var random = Seed("paged array")
-        var (paged, model) = (PagedArray<UInt64>(), [UInt64]())
+        var paged = PagedArray<UInt64>()
+        var model = [UInt64]()
         for goal in [600, 255, 257, 0, 256] {
-            let (copy, copied) = (paged, model)
+            let copy = paged
+            let copied = model
             while model.count < goal {
                 model.append(random.next())
                 paged.append(model[model.count - 1])
                 let index = Int(random.next() % UInt64(model.count))
-                (paged[index], model[index]) = (UInt64(goal), UInt64(goal))
+                paged[index] = UInt64(goal)
+                model[index] = UInt64(goal)
             }
             while model.count > goal { #expect(paged.removeLast() == model.removeLast()) }
             #expect(Array(paged) == model && Array(copy) == copied)
@@ -108,10 +114,15 @@ import Testing
 
     @Test(arguments: [0, 0xFFFF_FFFF, 0x1_0000_0000, 0x500_0000_0003, .max] as [UInt64])
     func aReplicaKeepsNumbersOfAnySize(number: UInt64) {
-        var (info, status) = (VolumeInfo(id: 1), ReplicaStatus(openID: number))
-        (info.size, info.fileCount, info.deleteCount) = (number, number, number ^ 1)
-        (info.deletedByteCount, info.modifiedAtSecond) = (number, Int64(bitPattern: number))
-        (status.epoch, status.scrubbedAt) = (number, number ^ 2)
+        var info = VolumeInfo(id: 1)
+        var status = ReplicaStatus(openID: number)
+        info.size = number
+        info.fileCount = number
+        info.deleteCount = number ^ 1
+        info.deletedByteCount = number
+        info.modifiedAtSecond = Int64(bitPattern: number)
+        status.epoch = number
+        status.scrubbedAt = number ^ 2
         var table = ServerReplicas()
         let replicas = [
             ReportedReplica(info: VolumeInfo(id: 2), status: ReplicaStatus(openID: 1)),

@@ -58,7 +58,9 @@ import Testing
         }
         // One has a new disk, and the other has lost the volume.
         var wiped = cluster.servers[0].report
-        (wiped.id, wiped.directoryIDs, wiped.volumes) = ("new", ["new"], [])
+        wiped.id = "new"
+        wiped.directoryIDs = ["new"]
+        wiped.volumes = []
         try await core.take(Heartbeat(wiped), from: ServerLink(cluster.servers[0]))
         #expect(found(core) == ["s1:1 s1:1 18080"])
         cluster.servers[1].state.withLock { $0.volumes = [:] }
@@ -115,7 +117,8 @@ import Testing
 
     @Test func aServerThatHasGoneIsNotNamedWhileItsVolumesAreBeingRefreshed() async throws {
         let core = try await makeCore()
-        let (large, request) = (largeTopology(), try assignRequest())
+        let large = largeTopology()
+        let request = try assignRequest()
         core.shared.withLock { shared in
             let own = shared.topology
             defer { shared.topology = own }
@@ -141,7 +144,8 @@ import Testing
     }
 
     @Test func aLeaderRefreshesAllVolumesOfALargeServerThatHasGone() async throws {
-        let (core, server) = (try await makeCore(), FakeServer("a:1"))
+        let core = try await makeCore()
+        let server = FakeServer("a:1")
         for id in VolumeID(1)...300 { server.add(VolumeInfo(id: id)) }
         try await core.report(server.report, from: server)
         core.shared.withLock { shared in
@@ -175,7 +179,8 @@ import Testing
             var scheduler = Scheduler(
                 SchedulerSettings(
                     repairDelay: .seconds(1), balanceInterval: nil, vacuumInterval: nil))
-            var (kinds, conditions) = ([Job.Kind](), Conditions(now: .zero, wallSeconds: 1))
+            var kinds = [Job.Kind]()
+            var conditions = Conditions(now: .zero, wallSeconds: 1)
             conditions.isWarmingUp = isWarmingUp
             while conditions.now < .seconds(5) {
                 let next = scheduler.next(core.topology, conditions)
@@ -197,7 +202,8 @@ import Testing
         var settings = SchedulerSettings(
             repairDelay: nil, balanceInterval: nil, vacuumInterval: nil)
         settings.eagerSweepLimit = 100
-        var (scheduler, conditions) = (Scheduler(settings), Conditions(now: .zero, wallSeconds: 1))
+        var scheduler = Scheduler(settings)
+        var conditions = Conditions(now: .zero, wallSeconds: 1)
         func run(for time: Duration) {
             let end = conditions.now + time
             while conditions.now < end {
@@ -214,14 +220,17 @@ import Testing
 
     @Test func tablesAndTimersBehaveAsTheirModels() {
         var random = Seed("volume tables")
-        var (table, model) = (VolumeTable<UInt64>(), [VolumeID: UInt64]())
-        var (timers, times) = (TimerQueue(), [Duration]())
+        var table = VolumeTable<UInt64>()
+        var model = [VolumeID: UInt64]()
+        var timers = TimerQueue()
+        var times = [Duration]()
         for _ in 0..<3000 {
             let id =
                 [0, 100, VolumeID.max - 69][Int(random.next() % 3)] + VolumeID(random.next() % 70)
             let value = random.next() % 2 == 0 ? random.next() : nil
             #expect(table[id] == model[id])
-            (table[id], model[id]) = (value, value)
+            table[id] = value
+            model[id] = value
             times.append(.seconds(random.next() % 500))
             timers.add(id, at: times[times.count - 1])
         }

@@ -149,7 +149,8 @@ import ReplicaControl
 
     @Test func aCopyThatAppearsAfterItsGrowthFailedIsDeleted() async throws {
         let core = try await makeCore()
-        let (one, two) = (FakeServer("a:1", slots: ["": 1]), FakeServer("b:1", slots: ["": 1]))
+        let one = FakeServer("a:1", slots: ["": 1])
+        let two = FakeServer("b:1", slots: ["": 1])
         two.state.withLock { $0.refusal = PeerError(.unreachable, "no answer") }
         for server in [one, two] { try await core.report(server.report, from: server) }
         let layout = LayoutKey(replication: try ReplicaPlacement(parsing: "001"))
@@ -203,7 +204,8 @@ import ReplicaControl
 
     @Test func aVolumeWithTooManyCopiesTakesNoFilesUntilOneGoes() async throws {
         let core = try await makeCore()
-        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
+        let one = FakeServer("a:1")
+        let two = FakeServer("b:1")
         one.add(VolumeInfo(id: 3))
         for server in [one, two] { try await core.report(server.report, from: server) }
         await settled { core.topology.catalog[3] != nil }

@@ -17,15 +17,20 @@ extension Encoding {
     static func sample(_ id: EncodingID) -> Encoding {
         var encoding = Encoding(
             id: id, ratio: ShardRatio(data: 4, parity: 2) ?? .standard, startedAt: 5)
-        (encoding.baseSize, encoding.blockSize, encoding.pageSize) = (100_000, 28_672, 4096)
+        encoding.baseSize = 100_000
+        encoding.blockSize = 28_672
+        encoding.pageSize = 4096
         encoding.checksums = Array(100..<106)
         return encoding
     }
 
     func shard(_ number: Int, of volume: VolumeID = 3) -> ShardStatus {
         var status = ShardStatus(ShardID(volume: volume, encoding: id, number: number))
-        (status.collection, status.ratio, status.size) = ("c", ratio, shardSize)
-        (status.checksum, status.nonce) = (checksums[number], 1)
+        status.collection = "c"
+        status.ratio = ratio
+        status.size = shardSize
+        status.checksum = checksums[number]
+        status.nonce = 1
         return status
     }
 }
@@ -37,7 +42,10 @@ extension Encoding {
 
     init() {
         for server in servers {
-            server.update { ($0.takesDirectives, $0.others) = (true, servers) }
+            server.update {
+                $0.takesDirectives = true
+                $0.others = servers
+            }
         }
     }
 
@@ -114,7 +122,10 @@ extension Encoding {
                 core.change { $0.leader?.warmUp = WarmUp(seconds: warmUpSeconds, now: .now) }
                 return try? await channels.call(
                     address, timeout: .seconds(60), MasterPb_Seaweed.lookupShards,
-                    .with { ($0.volumeID, $0.encodingID) = (3, encoding.id) }
+                    .with {
+                        $0.volumeID = 3
+                        $0.encodingID = encoding.id
+                    }
                 ).shardLocations.count
             }
             for number in 0..<4 {

@@ -60,7 +60,8 @@ import Testing
     @Test func copiesMustBeConnected() throws {
         var topology = topology()
         let volume = VolumeInfo(id: 3, replication: try ReplicaPlacement(parsing: "001"))
-        let (one, two) = (FakeServer("a:1"), FakeServer("b:1"))
+        let one = FakeServer("a:1")
+        let two = FakeServer("b:1")
         one.add(volume)
         two.add(volume)
         topology.report(one.report, from: one)
@@ -87,7 +88,8 @@ import Testing
 
     @Test func anUnlistedReplicaIsNamedOnlyWithoutAMember() {
         var topology = topology()
-        let (member, other) = (FakeServer("a:1"), FakeServer("b:1"))
+        let member = FakeServer("a:1")
+        let other = FakeServer("b:1")
         member.add(VolumeInfo(id: 3, fileCount: 9))
         other.add(VolumeInfo(id: 3, fileCount: 70))
         topology.report(member.report, from: member)
@@ -135,7 +137,8 @@ import Testing
         server.change(2) { $0.readOnlyReason = "marked" }
         server.state.withLock {
             $0.statuses[3]?.damagedFiles = 1
-            ($0.volumes[4], $0.absences[4]) = (nil, .unmounted)
+            $0.volumes[4] = nil
+            $0.absences[4] = .unmounted
         }
         topology.report(server.report, from: server)
         #expect(topology.dirty == [2, 3, 4])
@@ -154,7 +157,8 @@ import Testing
         server.add(VolumeInfo(id: 3))
         topology.report(server.report, from: server)
         var heartbeat = Heartbeat(server.report)
-        (heartbeat.volumes, heartbeat.isStopping) = ([], event == "stopping")
+        heartbeat.volumes = []
+        heartbeat.isStopping = event == "stopping"
         if event == "directory failed" { heartbeat.server.disks = [""] }
         try topology.take(
             heartbeat, from: ServerLink(connection: event == "restarted" ? 1 : 0, peer: server))

@@ -52,7 +52,10 @@ import Testing
     @Test(arguments: [Absence?.some(.unmounted), .failed, .opening, nil])
     func aVolumeThatItsServerDoesNotListIsUnavailable(_ absence: Absence?) async throws {
         let cluster = try await ManagedCluster("a")
-        cluster.servers[0].update { ($0.volumes[3], $0.absences[3]) = (nil, absence) }
+        cluster.servers[0].update {
+            $0.volumes[3] = nil
+            $0.absences[3] = absence
+        }
         await settled { cluster.core.shared.withLock { $0.leader?.scheduler.isBusy(3) == false } }
         if case .unavailable = cluster.core.lookUp(3) {} else { Issue.record("not unavailable") }
     }

@@ -52,7 +52,9 @@ private struct ClockSimulation {
             clock.noting(UInt64(machine.reading.wall) * 1_000_000_000)
         })
         bench.trustedClock = bug == .vacuumTrustsTheClock ? nil : clock
-        (self.clock, self.bug, random) = (clock, bug, Seed(value: seed))
+        self.clock = clock
+        self.bug = bug
+        random = Seed(value: seed)
     }
 
     /// Returns the first violation, if any.
@@ -115,7 +117,8 @@ private struct ClockSimulation {
     private func vacuum(_ volume: Volume) throws -> String? {
         try volume.compact()
         try volume.commitCompaction()
-        let (kept, now) = (try volume.liveSet(), machine.real + ClockTrust.tolerance)
+        let kept = try volume.liveSet()
+        let now = machine.real + ClockTrust.tolerance
         return promises.filter { $0.value > now && kept[$0.key] == nil }.keys.min()
             .map { "file \($0) was dropped before its time" }
     }
@@ -171,7 +174,8 @@ private struct ClockSimulation {
     }
 
     @Test func theFirstFormatOfTheClockFileStaysReadable() throws {
-        let (bench, machine) = (Bench(), Machine())
+        let bench = Bench()
+        let machine = Machine()
         let clock = TrustedClock { machine.reading }
         let line = "1 77 1699990000 500 1699989500 1699989500 1699989500 1699989500 1699980000 90\n"
         try bench.scratch.write("clock.state", Array(line.utf8))

@@ -17,7 +17,8 @@ import Testing
 
     init() throws {
         bench = Bench(clock: { [clock] in clock.now })
-        (bench.sync, bench.bases) = (.none, bases.provider)
+        bench.sync = .none
+        bench.bases = bases.provider
         volume = try bench.createReplicated()
     }
 
@@ -93,7 +94,8 @@ import Testing
 
     @Test func aRepairDoesNotMakeTheVolumeYounger() throws {
         try put(1, minutes: 0)
-        let (written, state) = (volume.info.modifiedAtSecond, try volume.keyState(1))
+        let written = volume.info.modifiedAtSecond
+        let state = try volume.keyState(1)
         wait(1000)
         let copy = ReconciledChange.write(
             1, cookie: 0xc0ffee, content: NeedleContent(seed: 1), appendTime: 0)
@@ -193,8 +195,10 @@ import Testing
     }
 
     @Test func theAgesOfOneCheckpointDoNotFitAnother() throws {
-        var (old, new) = (Checkpoint(), Checkpoint())
-        (old.watermark, new.watermark) = (8, 4096)
+        var old = Checkpoint()
+        var new = Checkpoint()
+        old.watermark = 8
+        new.watermark = 4096
         #expect(FileAges(FileAges().bytes(for: old.bytes), for: new.bytes) == nil)
     }
 }

@@ -204,7 +204,8 @@ import Testing
     }
 
     @Test func whatIsWrittenMeanwhileIsCopiedOutsideTheBudget() throws {
-        let (bench, payments) = (Bench(), Counter())
+        let bench = Bench()
+        let payments = Counter()
         bench.maintenance = MaintenanceBudget()
         bench.maintenance?.giveWay { UInt64(payments.next()) }
         let volume = try bench.create()

@@ -21,7 +21,8 @@ import Synchronization
 
     @Test func allMaintenanceHasOneBudget() {
         let budget = MaintenanceBudget(bytesPerSecond: 10 << 20)
-        var (one, other) = (Pacer(budget), Pacer(budget, bytesPerSecond: 1 << 20))
+        var one = Pacer(budget)
+        var other = Pacer(budget, bytesPerSecond: 1 << 20)
         #expect(one.pause(after: 5 << 20, now: start) == .milliseconds(500))
         #expect(one.pause(after: 5 << 20, now: start) == .seconds(1))
         #expect(other.pause(after: 1 << 20, now: start) == .milliseconds(1100))

@@ -61,8 +61,10 @@ import Testing
     }
 
     @Test func thePassFindsWhatWritesWouldHaveRecorded() throws {
-        let (clock, other) = (ManualClock(), ManualClock())
-        let (early, late) = (Bench(clock: { clock.now }), Bench(clock: { other.now }))
+        let clock = ManualClock()
+        let other = ManualClock()
+        let early = Bench(clock: { clock.now })
+        let late = Bench(clock: { other.now })
         let volumes = [try early.createReplicated(ttl: .longest), try late.create(ttl: .longest)]
         defer { for volume in volumes { volume.close() } }
         for volume in volumes {
@@ -184,7 +186,8 @@ import Testing
         volume.state.withLock { $0.tally = nil }
         try volume.put(2, NeedleContent(seed: 20))
         try volume.checkpoint()
-        let (index, bytes) = (volume.currentIndex, ByteBuffer(bytes: try #require(stale)))
+        let index = volume.currentIndex
+        let bytes = ByteBuffer(bytes: try #require(stale))
         try index.environment.write { transaction throws(LMDBError) in
             try transaction.put(bytes.readableBytesSpan, for: 2, in: index.meta)
         }
@@ -305,7 +308,8 @@ private struct DigestRun {
     mutating func step() throws {
         switch pick(100) {
         case 0..<35:
-            let (key, content) = (anyKey(), anyContent())
+            let key = anyKey()
+            let content = anyContent()
             try volume.put(key, content)
             model[key] = content.fingerprint(at: key)
         case 35..<50:
@@ -326,7 +330,8 @@ private struct DigestRun {
     private mutating func reconcile() throws {
         var changes: [ReconciledChange] = []
         for _ in 0..<pick(5) {
-            let (key, content) = (anyKey(), anyContent())
+            let key = anyKey()
+            let content = anyContent()
             model[key] = content.fingerprint(at: key)
             switch pick(4) {
             case 0:

@@ -168,7 +168,8 @@ import Testing
     /// The original's `-dir.idx` and `-index=leveldb`: what goes stale would bring deleted files back.
     @Test(arguments: ["/01-plain", "/02-names-mime"])
     func indexesOfTheOriginalElsewhere(_ directory: String) throws {
-        let (scratch, indexes) = (Scratch(), Scratch())
+        let scratch = Scratch()
+        let indexes = Scratch()
         try scratch.copy(from: LegacyTests.root + directory)
         let disk = PosixDisk()
         for name in names(scratch) {

@@ -32,7 +32,8 @@ import Testing
             let length = length ?? (index % 2 == 0 ? 463 + index % 12 * 8 : 460 + index % 97)
             let bytes = pattern(UInt64(index), length)
             var content = NeedleContent(body: .bytes(ByteBuffer(bytes: bytes)))
-            (content.name, content.pairs) = ("n", pairs)
+            content.name = "n"
+            content.pairs = pairs
             var record = ByteBuffer()
             let (size, _, appended) = try Record.encode(
                 (NeedleKey(index + 1), cookie(index)), content,
@@ -82,7 +83,10 @@ import Testing
         // metadata CRC.
         let whole = try survivors(count: 3000, length: 487) { record, last in
             #expect(record.count - last == 8)
-            for i in 0..<8 { (record[i], record[last + i]) = (0, 0) }
+            for i in 0..<8 {
+                record[i] = 0
+                record[last + i] = 0
+            }
         }
         #expect(whole == 0)
     }

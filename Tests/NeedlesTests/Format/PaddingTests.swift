@@ -29,7 +29,8 @@ enum Padding: CaseIterable {
 
     /// Opens a volume with 40 files, of which the last 10 have been overwritten.
     private func open(_ padding: Padding) throws -> Volume {
-        (bench.sync, bench.bases) = (.none, bases.provider)
+        bench.sync = .none
+        bench.bases = bases.provider
         let volume = try bench.create()
         for (number, key) in (Array(1...40) + Array(31...40) as [NeedleKey]).enumerated() {
             try volume.put(key, pattern(key, 2000 + number))
@@ -44,18 +45,21 @@ enum Padding: CaseIterable {
     @Test(arguments: Padding.allCases) func filesMoveIntoTheBase(_ padding: Padding) throws {
         let volume = try open(padding)
         defer { volume.close() }
-        let (files, size) = (try volume.liveSet(), volume.info.size)
+        let files = try volume.liveSet()
+        let size = volume.info.size
         try volume.rebase(to: bases.encode(volume))
         #expect(try volume.liveSet() == files)
         #expect(volume.localSize < size / 10)
     }
 
     @Test(arguments: Padding.allCases) func aCopyHasNoGap(_ padding: Padding) throws {
-        let (volume, scratch) = (try open(padding), Scratch())
+        let volume = try open(padding)
+        let scratch = Scratch()
         let store = try IncomingTests.store([scratch])
         defer { withExtendedLifetime(scratch) { _ = (volume.close(), store.close()) } }
         let incoming = try IncomingTests.copy(volume, to: store)
-        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        var index = try volume.legacyIndex()
+        var rows = [UInt8]()
         while let piece = try index.next() { rows += piece }
         try incoming.writeIndex(rows, at: 0)
         let copy = try incoming.finish(info: nil)
@@ -67,7 +71,8 @@ enum Padding: CaseIterable {
         var volume = try open(.zeros)
         defer { volume.close() }
         try volume.compactAndCommit()
-        let (files, size) = (try volume.liveSet(), volume.info.size)
+        let files = try volume.liveSet()
+        let size = volume.info.size
         let encoding = try bases.encode(volume)
         let table = try TableScan.run(
             BaseReader(encoding, of: 1, source: bases.provider(bench.name, encoding)),

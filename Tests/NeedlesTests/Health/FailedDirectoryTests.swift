@@ -18,9 +18,9 @@ import Testing
 
     private func open(probeSeconds: Int) throws -> VolumeStore {
         var settings = StoreConfiguration.server(["one", "two"].map(scratch.file))
-        (settings.disk, settings.stallTimeout, settings.probeSeconds) = (
-            disk, .seconds(60), probeSeconds
-        )
+        settings.disk = disk
+        settings.stallTimeout = .seconds(60)
+        settings.probeSeconds = probeSeconds
         return try VolumeStore(settings, logger: quiet)
     }
 

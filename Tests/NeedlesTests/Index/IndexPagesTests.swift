@@ -15,7 +15,8 @@ import Testing
         let keys = Array(base + 1...base + 4300)
         try index.commit(keys.map { ($0, IndexEntry(offset: 8, size: 1)) }, nil)
         let stored = (0..<8).map { UInt8((base + number) >> (56 - 8 * $0) & 255) }
-        let (bytes, changed) = (try scratch.bytes("index"), [stored[byte] ^ 1])
+        let bytes = try scratch.bytes("index")
+        let changed = [stored[byte] ^ 1]
         let file = try PosixDisk().open(index.path, .readWrite)
         for place in stride(from: 0, to: bytes.count - 8, by: 2)
         where bytes[place + 7] == stored[7] && bytes[place...].starts(with: stored) {

@@ -128,7 +128,8 @@ import Testing
 
     @Test(arguments: [DiskCall.create, .write, .sync, .rename])
     func aDiskThatFailsLeavesNone(call: DiskCall) throws {
-        let (scratch, disk) = (Scratch(), FaultyDisk())
+        let scratch = Scratch()
+        let disk = FaultyDisk()
         var store = try open(scratch, disk: disk)
         try fill(try make(store))
         disk.fail(call, "1.idx.incoming", code: 28, forever: true)

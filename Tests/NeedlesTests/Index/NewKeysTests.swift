@@ -11,9 +11,13 @@ import Testing
 @Suite struct NewKeysTests {
     @Test func theRecentMapAgreesWithADictionary() {
         var seed = Seed("recent map")
-        var (map, model) = (RecentMap(), [NeedleKey: IndexEntry]())
+        var map = RecentMap()
+        var model = [NeedleKey: IndexEntry]()
         for size in UInt32(1)...20_000 {
-            if size == 500 { (map, model) = (map.successor, [:]) }
+            if size == 500 {
+                map = map.successor
+                model = [:]
+            }
             let small = seed.next() % 3000
             let key = [small, small << 40, .max - small][Int(size % 3)]
             #expect(map[key] == model[key])
@@ -59,7 +63,8 @@ import Testing
 
     @Test func aDamagedLastKeyMisplacesNoOther() throws {
         let scratch = Scratch()
-        let (old, new) = (IndexEntry(offset: 8, size: 1), IndexEntry(offset: 16, size: 2))
+        let old = IndexEntry(offset: 8, size: 1)
+        let new = IndexEntry(offset: 16, size: 2)
         var index = try NeedleIndex(volume: 1, path: scratch.file("index"))
         try index.commit((0x550001...0x5507d0).map { ($0, old) }, nil)
         index.close()

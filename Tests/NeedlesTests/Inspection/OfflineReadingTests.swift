@@ -31,7 +31,9 @@ private struct ClosedVolume {
     }
 
     func scan() throws -> (files: [NeedleKey: [UInt8]], lost: [NeedleKey], damages: [String]) {
-        var (files, lost, damages) = ([NeedleKey: [UInt8]](), [NeedleKey](), [String]())
+        var files = [NeedleKey: [UInt8]]()
+        var lost = [NeedleKey]()
+        var damages = [String]()
         let volume = try ReadOnlyVolume(
             directory: bench.scratch.path, indexDirectory: nil, name: bench.name)
         try volume.scan(includingObsolete: false) { item in

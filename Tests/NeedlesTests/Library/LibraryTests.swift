@@ -39,7 +39,8 @@ import Testing
 
     /// Keeps the commit thread busy until the result is completed.
     private func stall() -> Completion<Bool> {
-        let (began, gate) = (Completion<Bool>(), Completion<Bool>())
+        let began = Completion<Bool>()
+        let gate = Completion<Bool>()
         volume.enqueue(
             .exclusive {
                 began.complete(true)
@@ -175,7 +176,8 @@ import Testing
     }
 
     @Test func `values are decompressed on request`() async throws {
-        let (gzip, flagged) = (LibraryTests.gzip, Volume.Metadata(isCompressed: true))
+        let gzip = LibraryTests.gzip
+        let flagged = Volume.Metadata(isCompressed: true)
         try await volume.put(gzip, at: 1, metadata: flagged)
         try await volume.put(gzip, at: 2)
         try await volume.put([1, 2, 3], at: 3, metadata: flagged)

@@ -46,7 +46,8 @@ import Testing
         #expect(throws: refusal) { try volume.isChunkManifest(key, cookie: 0) }
         var buffer = ByteBuffer()
         #expect(volume.readRanges(key, cookie: 0, into: &buffer, headroom: 0) == nil)
-        var (scan, listed) = (LiveNeedles(volume), [NeedleKey]())
+        var scan = LiveNeedles(volume)
+        var listed = [NeedleKey]()
         #expect(throws: NeedleError.self) { for _ in 0..<2 { listed += try scan.next().map(\.id) } }
         #expect(!listed.contains(key) && volume.damagedFileCount == 0)
     }

@@ -74,8 +74,10 @@ private final class MovingStore {
                     path: "\(root)/disk\($0)", maxVolumes: 1,
                     indexPath: sharesIndex ? root + "/index" : nil)
             })
-        (configuration.disk, configuration.bases) = (pair, bases.provider)
-        (configuration.freeSpaceFloor, configuration.maintenanceBytesPerSecond) = (.bytes(0), rate)
+        configuration.disk = pair
+        configuration.bases = bases.provider
+        configuration.freeSpaceFloor = .bytes(0)
+        configuration.maintenanceBytesPerSecond = rate
         store = try VolumeStore(configuration, logger: quiet)
         let volume = try store.create(
             7, collection: "", replication: ReplicaPlacement(parsing: "001"), ttl: .none,
@@ -142,7 +144,8 @@ private final class MovingStore {
     /// Cuts the power, and starts again, perhaps without one directory.
     func restart(seed: Int = 0, without absent: Int? = nil) throws {
         kill()
-        var (generator, losses) = (SeededGenerator(seed: UInt64(seed)), SimulatedDisk.Losses())
+        var generator = SeededGenerator(seed: UInt64(seed))
+        var losses = SimulatedDisk.Losses()
         pair = DiskPair(pair.disks.map { $0.afterPowerCut(&generator, counting: &losses) })
         var configuration = configuration
         configuration.disk = pair
@@ -169,7 +172,8 @@ private final class MovingStore {
         "A power cut at any operation loses no write, even if a directory comes back late",
         arguments: [(false, false), (true, false), (false, true)], [nil, 0, 1] as [Int?])
     func powerCuts(kind: (isThin: Bool, sharesIndex: Bool), absent: Int?) throws {
-        var (places, wasClosed) = (Set<Int>(), false)
+        var places = Set<Int>()
+        var wasClosed = false
         for disk in 0...1 {
             for cut in 1... {
                 let comment: Comment = "operation \(cut) of disk \(disk)"
@@ -228,7 +232,8 @@ private final class MovingStore {
         try old.sealAtNextOpen()
         old.setReadOnly("marked")
         rig.pair.disks[0].state.withLock { $0.isFull = true }
-        let (digest, reads) = (old.digest, rig.bases.reads)
+        let digest = old.digest
+        let reads = rig.bases.reads
         try rig.move()
         #expect(try rig.bases.reads == reads && rig.volume.readOnlyReason == "marked")
         #expect(try old.get(2) == rig.files[2] && rig.names(in: 0) == [])

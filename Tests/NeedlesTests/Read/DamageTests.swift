@@ -194,7 +194,8 @@ import Testing
         var body: [UInt8] = []
         body.reserveCapacity(total)
         // words a, b, a, b …: read as a header, b is the size and a, a little less, the data size
-        let (a, b) = (UInt32(total / 2 - 100), UInt32(total / 2))
+        let a = UInt32(total / 2 - 100)
+        let b = UInt32(total / 2)
         while body.count < total {
             for word in [a, b] {
                 for shift in [24, 16, 8, 0] as [UInt32] {

@@ -91,7 +91,8 @@ import Testing
     }
 
     @Test func laterCheckpointsAndACompactionAreNoDamage() throws {
-        let (bench, links) = (Bench(), Scratch())
+        let bench = Bench()
+        let links = Scratch()
         let volume = try bench.create()
         defer { volume.close() }
         for key in NeedleKey(1)...20 { try volume.put(key, pattern(key, 50)) }
@@ -145,7 +146,8 @@ import Testing
     }
 
     @Test func aCompactionWithoutTheIndexDirectoryLeavesNothingStale() throws {
-        let (bench, indexes) = (Bench(), Scratch())
+        let bench = Bench()
+        let indexes = Scratch()
         bench.indexDirectory = indexes.path
         let volume = try bench.create()
         for key in NeedleKey(1)...30 { try volume.put(key, pattern(key, 100 + Int(key))) }

@@ -79,7 +79,8 @@ private struct DamagedVolume {
         // The last record stays intact, because only some readers can rule out a torn write.
         try volume.put(1000, [1])
         written = try Self.files(of: volume)
-        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        var index = try volume.legacyIndex()
+        var rows = [UInt8]()
         while let piece = try index.next() { rows += piece }
         volume.close()
 
@@ -92,14 +93,17 @@ private struct DamagedVolume {
             Self.damage($0, in: &bytes, before: Int(all[10].offset), &random)
         }
         try bench.scratch.write("1.dat", bytes)
-        (self.bytes, self.rows, times) = (bytes, rows, all.map(\.appendedAt))
+        self.bytes = bytes
+        self.rows = rows
+        times = all.map(\.appendedAt)
         note = "WEED_TEST_SEED=\(seed): padding \(padding), \(damage)"
 
         let bare = Bench()
         try bare.scratch.write("1.dat", bytes)
         let (reference, report) = try bare.open()
         defer { withExtendedLifetime(bare) { reference.close() } }
-        (rebuilt, hasGap) = (try Self.files(of: reference), reference.lostBytes > 0)
+        rebuilt = try Self.files(of: reference)
+        hasGap = reference.lostBytes > 0
         named = Self.names(in: report.damages)
     }
 
@@ -201,7 +205,8 @@ private struct DamagedVolume {
     }
 
     private func checkExtraction() throws {
-        let (bases, target) = (MemoryBases(), Bench())
+        let bases = MemoryBases()
+        let target = Bench()
         let encoding = bases.add(bytes, startedAt: 1)
         let extracted = try Volume.build(
             paths: target.paths, environment: target.environment, diskID: 0, diskType: ""

@@ -95,7 +95,8 @@ import Testing
     ) throws {
         let (bench, _, _) = try make(isKilled: false)
         if !hasIndex { bench.removeIndexes() }
-        let (bytes, index) = (try bench.scratch.bytes("1.dat"), bench.indexFile)
+        let bytes = try bench.scratch.bytes("1.dat")
+        let index = bench.indexFile
         try bench.scratch.edit("1.dat") {
             $0[place] = UInt8(value)
             // then only the index can tell
@@ -114,7 +115,8 @@ import Testing
         bench.removeIndexes()
         try bench.scratch.write("vol_dir.uuid", [])
         try zero(bench, record.lowerBound..<record.lowerBound + 16)
-        let (path, bytes) = (bench.scratch.path, try bench.scratch.bytes("1.dat"))
+        let path = bench.scratch.path
+        let bytes = try bench.scratch.bytes("1.dat")
         let error = #expect(throws: NeedleError.self) {
             try OfflineCompaction.run(directory: path, name: bench.name, logger: quiet)
         }
@@ -143,11 +145,13 @@ import Testing
 
     @Test(arguments: Loss.allCases)
     func compactionConsultsTheIndexInAnotherDirectory(_ loss: Loss) throws {
-        let (data, indexes) = (Scratch(), Scratch())
+        let data = Scratch()
+        let indexes = Scratch()
         var directory = StoreConfiguration.Directory(path: data.path, maxVolumes: 1)
         directory.indexPath = indexes.path
         var configuration = StoreConfiguration(directories: [directory])
-        (configuration.keepsInventory, configuration.openWaitSeconds) = (true, 60)
+        configuration.keepsInventory = true
+        configuration.openWaitSeconds = 60
         func serve(_ body: (VolumeStore) throws -> Void) throws {
             let store = try VolumeStore(configuration, logger: quiet)
             defer { store.close() }

@@ -75,7 +75,8 @@ import Testing
     }
 
     private func legacyRows(_ volume: Volume) throws -> [UInt8] {
-        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        var index = try volume.legacyIndex()
+        var rows = [UInt8]()
         while let piece = try index.next() { rows += piece }
         return rows
     }

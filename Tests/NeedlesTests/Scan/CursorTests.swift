@@ -18,8 +18,10 @@ import Testing
             bytes += [UInt8](repeating: 0, count: 64)
         }
         let file = try PosixDisk().open(bench.paths.data, .read)
-        let (data, length) = (try DataFile(volume: 1, opening: file), try file.length())
-        var (found, position) = ([String](), UInt64?.none)
+        let data = try DataFile(volume: 1, opening: file)
+        let length = try file.length()
+        var found = [String]()
+        var position = UInt64?.none
         while position != length {
             var cursor = RecordCursor(data, from: position, to: length)
             found += try cursor.batch(count: 2) { step -> String? in

@@ -30,7 +30,8 @@ import Testing
         for key in ascending + shuffled + ascending {
             if random.next() % 20 == 0 { try fill(volume, [key + random.next() % 8]) }
             if random.next() % 60 == 0 { try volume.checkpoint() }
-            let (found, expected) = (try lookup.locate(key, in: volume), try volume.locate(key))
+            let found = try lookup.locate(key, in: volume)
+            let expected = try volume.locate(key)
             #expect(found?.1.offset == expected?.1.offset)
         }
     }
@@ -45,7 +46,8 @@ import Testing
         try volume.put(50, NeedleContent(seed: 1, size: 100_000))
         try fill(volume, Array(101...120) + [7])
         let (generation, entries) = try volume.summarizedPage(0...NeedleKey.max, limit: 200)
-        var (keys, unread) = ([NeedleKey](), [NeedleKey]())
+        var keys = [NeedleKey]()
+        var unread = [NeedleKey]()
         try RecordRuns.forEach(entries[...], in: generation.data) {
             file, bytes throws(NeedleError) in
             keys.append(file.key)

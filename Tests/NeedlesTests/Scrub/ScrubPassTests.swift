@@ -19,8 +19,10 @@ private final class LayeredFile: DiskFile {
         _ cache: any DiskFile, platter: (any DiskFile)? = nil, unreadable: Range<UInt64> = 0..<0,
         losesWrites: Bool = false
     ) {
-        (self.cache, self.platter) = (cache, platter)
-        (self.unreadable, self.losesWrites) = (unreadable, losesWrites)
+        self.cache = cache
+        self.platter = platter
+        self.unreadable = unreadable
+        self.losesWrites = losesWrites
     }
 
     var path: String { cache.path }
@@ -77,7 +79,10 @@ extension Volume {
         let volume = try bench.create(replication: Self.replicated)
         defer { volume.close() }
         for key in NeedleKey(1)...3 {
-            try volume.put(key, pattern(key, size)) { ($0.name, $0.mime) = ("a.txt", "a/b") }
+            try volume.put(key, pattern(key, size)) {
+                $0.name = "a.txt"
+                $0.mime = "a/b"
+            }
         }
         let record = try volume.extent(of: 2)
         let checksum = record.lowerBound + RecordHeader.length + 4 + size + 1 + 6 + 4 + 5
@@ -123,7 +128,8 @@ extension Volume {
         try volume.put(6, pattern(66, 300))
         try volume.put(41, pattern(41, 300))
         let zeros = try volume.extent(of: 5).lowerBound + 30..<volume.extent(of: 8).lowerBound + 2
-        let (large, cut) = (try volume.extent(of: 20), try volume.extent(of: 6).lowerBound + 100)
+        let large = try volume.extent(of: 20)
+        let cut = try volume.extent(of: 6).lowerBound + 100
         try bench.scratch.edit("1.dat") {
             $0.replaceSubrange(zeros, with: repeatElement(0, count: zeros.count))
             $0[large.upperBound - 100] ^= 4
@@ -142,7 +148,8 @@ extension Volume {
         let volume = try bench.create()
         defer { volume.close() }
         for key in NeedleKey(1)...3 { try volume.put(key, pattern(key, 100)) }
-        let (first, last) = (try volume.extent(of: 1), try volume.extent(of: 3))
+        let first = try volume.extent(of: 1)
+        let last = try volume.extent(of: 3)
         try bench.scratch.edit("1.dat") { $0.replaceSubrange(first, with: Array($0[last])) }
         #expect(try volume.verifyRecords().count == 1 && volume.damagedKeys == [1])
     }
@@ -257,7 +264,8 @@ extension Volume {
     }
 
     @Test func theVolumesAreListedOnlyWhenThereIsWork() throws {
-        let (volume, scrubber) = (try bench.create(), Scrubber(periodSeconds: Self.period))
+        let volume = try bench.create()
+        let scrubber = Scrubber(periodSeconds: Self.period)
         defer { volume.close() }
         runUntilIdle(scrubber, volume)
         func listings(after seconds: UInt64) -> Int {
@@ -277,7 +285,8 @@ extension Volume {
     }
 
     @Test func aVolumeIsScrubbedSoonAndThenTwiceInAPeriod() throws {
-        let (volume, scrubber) = (try bench.create(), Scrubber(periodSeconds: Self.period))
+        let volume = try bench.create()
+        let scrubber = Scrubber(periodSeconds: Self.period)
         defer { volume.close() }
         try volume.put(1, pattern(1, 100))
         runUntilIdle(scrubber, volume)
@@ -299,7 +308,8 @@ extension Volume {
 
     @Test(arguments: [false, true])
     func aPassResumesAfterARestartUnlessTheVolumeWasCompacted(compacts: Bool) throws {
-        var (volume, scrubber) = (try bench.create(), Scrubber(periodSeconds: Self.period))
+        var volume = try bench.create()
+        var scrubber = Scrubber(periodSeconds: Self.period)
         for key in NeedleKey(1)...3 {
             try volume.put(key, pattern(key, key == 1 ? 1_100_000 : 100))
         }
@@ -317,7 +327,8 @@ extension Volume {
         try bench.overwriteRecord(of: 2, in: volume)
         volume.close()
         clock.advance(50)
-        (volume, scrubber) = (try bench.open().volume, Scrubber(periodSeconds: Self.period))
+        volume = try bench.open().volume
+        scrubber = Scrubber(periodSeconds: Self.period)
         runUntilIdle(scrubber, volume)
         #expect(scrubber.bytesRead == volume.info.size - (compacts ? 8 : position))
         #expect(volume.damagedKeys == [2])
@@ -327,7 +338,8 @@ extension Volume {
 
     @Test(arguments: ["", "1 x\n\u{0}", "1 5 0 5 0 12 0", "1 5 0 5 0 80000 0", "1 5 \(UInt64.max)"])
     func badProgressOnlyRepeatsWork(text: String) throws {
-        let (volume, scrubber) = (try bench.create(), Scrubber(periodSeconds: Self.period))
+        let volume = try bench.create()
+        let scrubber = Scrubber(periodSeconds: Self.period)
         defer { volume.close() }
         for key in NeedleKey(1)...2 { try volume.put(key, pattern(key, 100)) }
         try bench.overwriteRecord(of: 1, in: volume)

@@ -17,7 +17,8 @@ import Testing
         try bench.scratch.edit("\(bench.name).dat") { bytes in
             for place in 0..<2 { bytes[Int(record.offset) + place] ^= 0x55 }
         }
-        let (volume, key) = (try bench.open().volume, record.header.id)
+        let volume = try bench.open().volume
+        let key = record.header.id
         defer { volume.close() }
         #expect(throws: NeedleError.self) { try volume.get(key) }
         _ = try volume.scrub(isReading: true)

@@ -25,7 +25,8 @@ import Testing
     }
 
     @Test func aLargerDiskGetsMoreVolumes() throws {
-        let (small, large) = (Scratch(), Scratch())
+        let small = Scratch()
+        let large = Scratch()
         let disk = SmallDisk([(small.path, 10 << 30), (large.path, 30 << 30)])
         let store = try VolumeStore(.server([small.path, large.path], disk: disk), logger: quiet)
         defer { store.close() }

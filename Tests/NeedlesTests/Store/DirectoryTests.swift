@@ -25,7 +25,9 @@ import Testing
 
     @Test(arguments: HealthIssue.allCases)
     func oneBadDirectoryDoesNotStopTheOthers(issue: HealthIssue) throws {
-        let (scratch, good, disk) = (Scratch(), Scratch(), FaultyDisk())
+        let scratch = Scratch()
+        let good = Scratch()
+        let disk = FaultyDisk()
         let bad = scratch.file("bad")
         let reason: String
         switch issue {

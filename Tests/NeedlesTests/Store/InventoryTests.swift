@@ -78,14 +78,16 @@ import Testing
 
     @Test func aDiskThatCameBackIsMissedAgain() throws {
         let id = try fill()[0]
-        let (real, empty) = (scratch.file("real"), scratch.file("empty"))
+        let real = scratch.file("real")
+        let empty = scratch.file("empty")
         try VolumeStore.makeDirectories(empty)
         var record = DirectoryRecord(
             id: "", time: 0, path: paths[0], volumes: [.init(id: id, collection: "a b")])
         for round in UInt64(1)...2 {
             // the only directory, so only a master remembers it
             let whole = try open([paths[0]])
-            (record.id, record.time) = (whole.directoryIDs[0], round)
+            record.id = whole.directoryIDs[0]
+            record.time = round
             whole.close()
             move(paths[0], to: real)
             move(empty, to: paths[0])

@@ -32,7 +32,8 @@ import Testing
     }
 
     @Test func `a volume takes two descriptors, new or opened again`() throws {
-        let (scratch, copy) = (Scratch(), Scratch())
+        let scratch = Scratch()
+        let copy = Scratch()
         let ids = VolumeID(1)...9
         let expected = ids.flatMap { ["\($0).1.lmdb", "\($0).dat"] } + ["volume.lock"]
         do {

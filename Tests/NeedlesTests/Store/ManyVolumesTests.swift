@@ -73,7 +73,8 @@ import Testing
     @Test(arguments: [0, 3600])
     func writesAreSyncedAndCheckpointedWithoutASweep(checkpointSeconds: Int) async throws {
         let store = try open {
-            ($0.sync, $0.checkpointSeconds) = (.interval(milliseconds: 2), checkpointSeconds)
+            $0.sync = .interval(milliseconds: 2)
+            $0.checkpointSeconds = checkpointSeconds
         }
         defer { store.close() }
         let volume = try store.createPlain(1)
@@ -110,7 +111,10 @@ import Testing
         _ = try store.createPlain(6)
         store.close()
 
-        store = try open { ($0.volumeLimits, $0.openWaitSeconds) = ([.mappings(2)], 100) }
+        store = try open {
+            $0.volumeLimits = [.mappings(2)]
+            $0.openWaitSeconds = 100
+        }
         #expect(store.volumes.count >= 2)
         #expect(store.failedVolumes[6]?.contains("raise the sysctl vm.max_map_count") == true)
         store.close()

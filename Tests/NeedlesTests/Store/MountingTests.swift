@@ -50,7 +50,8 @@ import Testing
     }
 
     @Test func aVolumeThatWasPutThereIsMounted() throws {
-        let (scratch, other) = (Scratch(), Scratch())
+        let scratch = Scratch()
+        let other = Scratch()
         let source = try store(other)
         try make(9, in: source, "pics")
         source.close()

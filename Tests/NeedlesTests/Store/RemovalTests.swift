@@ -9,14 +9,16 @@ import Testing
 @Suite struct RemovalTests {
     @Test(arguments: 1...12)
     func aPowerCutNeverLeavesADataFileWithoutItsState(operation: Int) throws {
-        let (index, disk) = (try TemporaryDirectory("removal"), SimulatedDisk())
+        let index = try TemporaryDirectory("removal")
+        let disk = SimulatedDisk()
         let paths = VolumePaths(
             directory: "/v", indexDirectory: index.path, name: VolumeName(collection: "", id: 1))
         for path in [paths.data, paths.held, paths.replica] { try disk.open(path, .create).sync() }
         try disk.syncDirectory(paths.directory)
         disk.cut(after: operation)
         try? paths.removeFiles(disk)
-        var (generator, losses) = (SeededGenerator(seed: UInt64(operation)), SimulatedDisk.Losses())
+        var generator = SeededGenerator(seed: UInt64(operation))
+        var losses = SimulatedDisk.Losses()
         for _ in 0..<50 {
             let after = disk.afterPowerCut(&generator, counting: &losses)
             #expect(

@@ -22,7 +22,8 @@ import Testing
 
     private var expected: ReplicaFile {
         var file = ReplicaFile(directory: 0x1234, wasActive: true)
-        (file.epoch, file.peers) = (77, ["a:1"])
+        file.epoch = 77
+        file.peers = ["a:1"]
         return file
     }
 
@@ -50,9 +51,13 @@ import Testing
     }
 
     @Test func aGoalIsStoredBehindThePeers() throws {
-        var (bytes, file) = (Self.whole, expected)
+        var bytes = Self.whole
+        var file = expected
         bytes.replaceSubrange(0..<4, with: [0x5c, 0x4f, 0x2c, 0x45])
-        (bytes[32], bytes[510], bytes[511], file.goal) = (3, 2, 10, 0x020a)
+        bytes[32] = 3
+        bytes[510] = 2
+        bytes[511] = 10
+        file.goal = 0x020a
         try make(in: "a", [1])
         #expect(try read(bytes) == file && file.bytes(lastAppend: 5) == bytes)
         for length in 1...40 {

@@ -89,7 +89,8 @@ import Testing
     }
 
     @Test func aVolumeThatCannotBeDeletedStaysUntilItIs() throws {
-        let (scratch, disk) = (Scratch(), FaultyDisk())
+        let scratch = Scratch()
+        let disk = FaultyDisk()
         var configuration = self.configuration([scratch])
         configuration.disk = disk
         let store = try VolumeStore(configuration, logger: quiet)

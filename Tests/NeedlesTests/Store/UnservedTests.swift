@@ -14,7 +14,8 @@ import Testing
     }
 
     @Test func shardsAndRemoteTiersAreNamed() throws {
-        let (one, two) = (Scratch(), Scratch())
+        let one = Scratch()
+        let two = Scratch()
         let info = Array(#"{"version":3,"datFileSize":"8056"}"#.utf8)
         for name in ["cold_40.ec00", "cold_40.ec13", "cold_40.ecx", "cold_40.ecj", "41.ec02"] {
             try one.write(name, [1])

@@ -60,7 +60,8 @@ final class DamageCase {
         random = Seed(value: seed)
         self.pool = pool
         bench = Bench(clock: clock)
-        (bench.sync, bench.bases) = (.none, bases?.provider)
+        bench.sync = .none
+        bench.bases = bases?.provider
         volume = try bench.create()
     }
 
@@ -294,7 +295,8 @@ final class DamageCase {
         let way = Int.random(in: 0..<4, using: &random)
         let snapshot = way > 1 ? volume.snapshot.local : volume.snapshot
         let data = try snapshot.read(at: 0, count: Int(snapshot.length))
-        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        var index = try volume.legacyIndex()
+        var rows = [UInt8]()
         while let piece = try index.next() { rows += piece }
         log.append(["receive files", "copy from the first release", "copy", "copy and heal"][way])
         if way == 0 {
@@ -324,7 +326,8 @@ final class DamageCase {
         store.close()
         volume.close()
         bench = Bench(scratch, clock: clock)
-        (bench.sync, bench.bases) = (.none, bases?.provider)
+        bench.sync = .none
+        bench.bases = bases?.provider
         volume = try bench.open().volume
         hits = []
     }

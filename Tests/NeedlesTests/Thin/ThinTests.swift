@@ -20,7 +20,8 @@ import Testing
     init() throws {
         bench = Bench(
             volume: VolumeName(collection: "", id: 7), disk: disk, clock: { [clock] in clock.now })
-        (bench.sync, bench.bases) = (.none, bases.provider)
+        bench.sync = .none
+        bench.bases = bases.provider
         volume = try bench.createReplicated()
         for key in NeedleKey(1)...5 { try volume.put(key, pattern(key, 300)) }
     }
@@ -78,7 +79,8 @@ import Testing
         try volume.drop(4)
         // A vacuum has not checked the epoch.
         #expect(failure { try volume.commitCompaction() } != nil)
-        let (files, sum) = (try volume.liveSet().mapValues(crc), volume.digest?.sum)
+        let files = try volume.liveSet().mapValues(crc)
+        let sum = volume.digest?.sum
         try prepared.take()?.commit()
         #expect(volume.base == encoding && volume.localSize < 2000)
         #expect(try volume.localSize == bench.scratch.bytes(bench.dataFile).count)
@@ -103,7 +105,8 @@ import Testing
         try volume.put(7, [7]) { $0.isChunkManifest = true }
         try encode()
         #expect(volume.info.garbageRatio == 0)
-        let (reads, since) = (bases.reads, volume.lastAppend)
+        let reads = bases.reads
+        let since = volume.lastAppend
         #expect(failure { try volume.drop(1, cookie: 9) } == .cookieMismatch(7, 1, 9))
         #expect(failure { try volume.put(1, [1], cookie: 9) } == .cookieMismatch(7, 1, 9))
         try volume.drop(1)
@@ -219,7 +222,10 @@ import Testing
 
     @Test func filesExpireAsTheyWouldInAFullReplica() throws {
         func put(_ key: NeedleKey) throws {
-            try volume.put(key, [1]) { ($0.ttl, $0.lastModified) = (TimeToLive(minutes: 1), 5) }
+            try volume.put(key, [1]) {
+                $0.ttl = TimeToLive(minutes: 1)
+                $0.lastModified = 5
+            }
         }
         for key: NeedleKey in [6, 7] { try put(key) }
         let encoding = try bases.encode(volume)
@@ -265,7 +271,8 @@ import Testing
 
     @Test func aPostponedChangeNeverUndoesALaterOne() throws {
         try encode()
-        let (gate, done) = (Completion<Bool>(), Completion<Result<WriteReceipt, NeedleError>>())
+        let gate = Completion<Bool>()
+        let done = Completion<Result<WriteReceipt, NeedleError>>()
         volume.baseReaders.submit { _ = gate.wait() }
         volume.write(
             1, cookie: 0xc0ffee, NeedleContent(seed: 9), condition: { _ in true },
@@ -313,7 +320,8 @@ import Testing
     }
 
     @Test func aFailedRebaseLeavesNothingBehind() throws {
-        let (encoding, names) = (try bases.encode(volume), bench.scratch.names)
+        let encoding = try bases.encode(volume)
+        let names = bench.scratch.names
         for call in [DiskCall.create, .reserve, .write, .sync, .truncate, .rename] {
             disk.fail { $0 == call && ($1.hasSuffix(".cpd") || call == .rename) ? ENOSPC : nil }
             #expect(failure { try volume.rebase(to: encoding) } != nil, "\(call)")
@@ -341,7 +349,8 @@ import Testing
         defer { store.close() }
         store.setShards(slots: 1, largestSet: 0, inDirectory: 0)
         #expect(failure { try IncomingTests.copy(volume, to: store) } != nil)
-        let (local, reads) = (volume.snapshot.local, bases.reads)
+        let local = volume.snapshot.local
+        let reads = bases.reads
         let incoming = try store.receive(
             7, collection: "", diskType: "", length: local.length, isThin: true)
         try incoming.write(local.read(at: 0, count: Int(local.length)), at: 0)
@@ -356,7 +365,8 @@ import Testing
     @Test func aReplicaIsBuiltFromABaseAlone() throws {
         try volume.drop(1)
         try volume.put(6, pattern(6, 300))
-        let (encoding, scratch) = (try bases.encode(volume), Scratch())
+        let encoding = try bases.encode(volume)
+        let scratch = Scratch()
         let store = try makeStore(scratch)
         defer { store.close() }
         func build(acceptsLoss: Bool) throws -> Volume {
@@ -377,7 +387,9 @@ import Testing
 
     @Test(arguments: [false, true])
     func anExtractionRecordsAGapWhereItCannotNameTheFiles(reachesEnd: Bool) throws {
-        let (all, encoding, target) = (try records(bench), try bases.encode(volume), Bench())
+        let all = try records(bench)
+        let encoding = try bases.encode(volume)
+        let target = Bench()
         let lost = all[1].offset + 150..<(reachesEnd ? all[4].end : all[3].offset + 150)
         bases.state.withLock { $0.lost = lost }
         var built = try Volume.build(
@@ -418,7 +430,9 @@ import Testing
         try encode()
         try volume.drop(1)
         volume.close()
-        let (path, name, names) = (bench.scratch.path, bench.name, bench.scratch.names)
+        let path = bench.scratch.path
+        let name = bench.name
+        let names = bench.scratch.names
         let inspector = try IndexInspector(directory: path, name: name)
         #expect(try inspector.statistics().files == 4)
         #expect(try inspector.location(of: 2)?.cookie == 0xc0ffee)
@@ -438,14 +452,18 @@ import Testing
 
     @Test func theStoredFormatIsThatOfTheFixture() throws {
         try volume.put(6, [])
-        try volume.put(7, [7]) { ($0.isChunkManifest, $0.ttl) = (true, .longest) }
+        try volume.put(7, [7]) {
+            $0.isChunkManifest = true
+            $0.ttl = .longest
+        }
         let encoding = try bases.encode(volume)
         try volume.put(1, [1])
         try volume.drop(1)
         try volume.drop(2)
         try volume.put(3, [3])
         try volume.rebase(to: encoding)
-        let (path, bytes) = (Repository.fixtures + "/thin/7.dat", try bench.scratch.bytes("7.dat"))
+        let path = Repository.fixtures + "/thin/7.dat"
+        let bytes = try bench.scratch.bytes("7.dat")
         #expect(Files.read(path) == bytes)
         try reopenWithoutIndex()
         #expect(try volume.liveSet().keys.sorted() == [3, 4, 5, 6, 7])

@@ -27,7 +27,8 @@ import Testing
 
     private func copy(_ volume: Volume, to store: VolumeStore) throws -> IncomingVolume {
         let incoming = try IncomingTests.copy(volume, to: store)
-        var (index, rows) = (try volume.legacyIndex(), [UInt8]())
+        var index = try volume.legacyIndex()
+        var rows = [UInt8]()
         while let piece = try index.next() { rows += piece }
         try incoming.writeIndex(rows, at: 0)
         return incoming
@@ -36,7 +37,8 @@ import Testing
     @Test func anotherVersionDoesNotReplaceADamagedFile() throws {
         let (bench, volume, all) = try make()
         defer { volume.close() }
-        let (old, new) = (all[0], all[2])
+        let old = all[0]
+        let new = all[2]
         let versions = try [old, new].map {
             try volume.rawRecord(at: $0.offset, size: $0.header.size)
         }

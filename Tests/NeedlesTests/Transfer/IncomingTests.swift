@@ -69,7 +69,8 @@ import Testing
 
     @Test(arguments: [false, true])
     func theCopyThatWasChangedLastServes(oldIsFirst: Bool) throws {
-        let (old, new) = (Scratch(), Scratch())
+        let old = Scratch()
+        let new = Scratch()
         func run(_ scratches: [Scratch], _ body: (VolumeStore) throws -> Void) throws {
             let store = try IncomingTests.store(scratches)
             defer { store.close() }

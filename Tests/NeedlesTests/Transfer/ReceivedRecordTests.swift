@@ -35,7 +35,8 @@ import Testing
 
     @Test(arguments: [1, 3, 1000, .max])
     func everyFieldArrives(piece: Int) throws {
-        let (source, target) = (Bench(), Bench())
+        let source = Bench()
+        let target = Bench()
         let volume = try source.create()
         try volume.put(1, pattern(1, 700)) {
             $0.name = "a name"
@@ -68,7 +69,8 @@ import Testing
     }
 
     @Test func largeDataIsNotKeptInMemory() throws {
-        let (source, target) = (Bench(), Bench())
+        let source = Bench()
+        let target = Bench()
         let volume = try source.create()
         let data = pattern(1, RecordReceiver.bytesInMemory + 4097)
         try volume.put(1, data) { $0.name = "large" }

@@ -30,7 +30,8 @@ import Testing
 
     @Test func theNewerOneServesAndTheOlderIsGone() throws {
         let scratches = [Scratch(), Scratch()]
-        let (source, target) = (try store(scratches[0]), try store(scratches[1]))
+        let source = try store(scratches[0])
+        let target = try store(scratches[1])
         let newer = try make(source, [1, 2, 3], 100)
         try newer.drop(2)
         let older = try make(target, [1, 2], 0)
@@ -52,7 +53,8 @@ import Testing
 
     @Test func filesThatTheCopyLacksAreNotLost() throws {
         let scratches = [Scratch(), Scratch()]
-        let (source, target) = (try store(scratches[0]), try store(scratches[1]))
+        let source = try store(scratches[0])
+        let target = try store(scratches[1])
         let newer = try make(source, [1, 2], 100)
         let older = try make(target, [1, 0xab, 0xcd], 0)
         let incoming = try IncomingTests.copy(newer, to: target)

@@ -12,7 +12,8 @@ import Testing
 
     private var eager: BulkWriter.Policy {
         var policy = BulkWriter.Policy()
-        (policy.cachedBytes, policy.geometry.pieceBytes) = (100, 4 * Self.page)
+        policy.cachedBytes = 100
+        policy.geometry.pieceBytes = 4 * Self.page
         return policy
     }
 
@@ -38,7 +39,8 @@ import Testing
 
     @Test(arguments: [EIO, ENOSPC])
     func aFailedWriteFailsEveryLaterCall(code: CInt) throws {
-        let (scratch, disk) = (try TemporaryDirectory(), FaultyDisk())
+        let scratch = try TemporaryDirectory()
+        let disk = FaultyDisk()
         defer { withExtendedLifetime(scratch) {} }
         let writer = BulkWriter(try disk.open(scratch.path + "/1.dat", .create), eager)
         disk.fail(.writeDirect, ".dat", code: code)

@@ -78,7 +78,9 @@ import Testing
 
     @Test(arguments: [true, false])
     func onlyWhatIsSyncedQueuesForABusyDisk(syncFollows: Bool) throws {
-        let (scratch, disk, begun) = (Scratch(), FaultyDisk(), Counter())
+        let scratch = Scratch()
+        let disk = FaultyDisk()
+        let begun = Counter()
         let file = try disk.open(scratch.file("f"), .create)
         let bypass = try #require(CacheBypass(bytesPerSecond: 1))
         @Sendable func write(_ number: Int) throws {
@@ -103,7 +105,8 @@ import Testing
     @Test(arguments: [0, 1, 4095, 4096], [1, 4096, 8191, 20_000])
     func partsArriveWhereverTheyBeginAndEnd(offset: Int, count: Int) throws {
         let scratch = Scratch()
-        let (before, bytes) = (pattern(1, offset), pattern(2, count))
+        let before = pattern(1, offset)
+        let bytes = pattern(2, count)
         try scratch.write("f", before)
         let file = try PosixDisk().open(scratch.file("f"), .readWrite)
         let buffer = try #require(DirectBuffer())

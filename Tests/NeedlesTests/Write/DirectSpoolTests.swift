@@ -46,7 +46,8 @@ import Testing
 
     @Test func directAndCachedCopiesStoreTheSameBytes() throws {
         var random = SeededGenerator(seed: Seed("direct spools").value)
-        let (direct, cached) = (try Subject(eagerBypass()), try Subject(nil))
+        let direct = try Subject(eagerBypass())
+        let cached = try Subject(nil)
         let noise = pattern(random.next(), 12 * Self.page)
         var files: [NeedleKey: [UInt8]] = [:]
         for key in NeedleKey(1)...60 {
@@ -86,7 +87,8 @@ import Testing
         [ENOSPC, EIO])
     func aFailedCopyIsRolledBackAlike(fault: (call: DiskCall, number: Int), code: CInt) throws {
         var random = SeededGenerator(seed: Seed("failed direct spools").value)
-        let (direct, cached) = (try Subject(eagerBypass()), try Subject(nil))
+        let direct = try Subject(eagerBypass())
+        let cached = try Subject(nil)
         let bytes = pattern(1, Int.random(in: 7 * Self.page...9 * Self.page, using: &random))
         for subject in [direct, cached] { try subject.spool(1, bytes) }
         let before = try cached.stored()

@@ -197,7 +197,8 @@ import Testing
         let (disk, bench, volume) = try make()
         for key in NeedleKey(100)...140 { try volume.put(key, pattern(key, 100)) }
         for key in NeedleKey(100)...140 { try volume.drop(key) }
-        let (size, revision) = (volume.info.size, volume.info.compactRevision)
+        let size = volume.info.size
+        let revision = volume.info.compactRevision
         for number in 1...3 {
             disk.fail(call, suffix, number: number, code: code)
             do {

@@ -107,7 +107,8 @@ import Testing
     func stoppingEmpty() throws {
         let bench = Bench()
         let volume = try bench.create()
-        let (gate, stored) = (Completion<Bool>(), Completion<Bool>())
+        let gate = Completion<Bool>()
+        let stored = Completion<Bool>()
         volume.enqueue(.exclusive { _ = gate.wait() })
         volume.write(1, cookie: 1, NeedleContent(body: .bytes(ByteBuffer(bytes: [1])))) { result in
             stored.complete((try? result.get()) != nil)

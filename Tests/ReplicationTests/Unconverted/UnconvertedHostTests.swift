@@ -13,7 +13,11 @@ import Testing
 
 @Suite struct UnconvertedHostTests {
     /// The offsets in shard 0 of a byte of file 1's cookie, key, size, data and name.
-    private static let (cookie, key, size, data, name) = (8, 19, 23, 28, 36)
+    private static let cookie = 8
+    private static let key = 19
+    private static let size = 23
+    private static let data = 28
+    private static let name = 36
 
     private func failure(_ body: () throws -> Any?) -> StepError? {
         #expect(throws: StepError.self) { _ = try body() }
@@ -143,7 +147,10 @@ import Testing
     func shardsDoNotServeWhileTheLeaderNamesNoServer(hasServed: Bool) throws {
         let cluster = try HolderCluster()
         if hasServed { #expect(try cluster.read(1, on: 0) == "file 1") }
-        cluster.state.withLock { ($0.named, $0.now) = ([], .seconds(30)) }
+        cluster.state.withLock {
+            $0.named = []
+            $0.now = .seconds(30)
+        }
         for hasLeader in [true, false] {
             cluster.state.withLock { $0.hasLeader = hasLeader }
             // File 5 is deleted in the local journal, which is as outdated as the shards.
@@ -151,7 +158,10 @@ import Testing
                 #expect(failure { try cluster.read(key, on: 0) }?.kind == .unreachable)
             }
         }
-        cluster.state.withLock { ($0.named, $0.hasLeader) = ([1], true) }
+        cluster.state.withLock {
+            $0.named = [1]
+            $0.hasLeader = true
+        }
         #expect(failure { try cluster.read(1, on: 0) }?.kind == .stale)
     }
 
@@ -173,7 +183,10 @@ import Testing
     @Test func shardsServeWithoutALeader() throws {
         let cluster = try HolderCluster()
         #expect(try cluster.read(1, on: 0) == "file 1")
-        cluster.state.withLock { ($0.hasLeader, $0.now) = (false, .seconds(30)) }
+        cluster.state.withLock {
+            $0.hasLeader = false
+            $0.now = .seconds(30)
+        }
         #expect(try cluster.read(1, on: 0) == "file 1")
     }
 
@@ -224,12 +237,12 @@ import Testing
     }
 
     @Test func aPowerCutAtAnyPointUndoesNoDeleteOrFreeze() throws {
-        var (generator, losses) = (
-            SeededGenerator(seed: Seed("seal").value), SimulatedDisk.Losses()
-        )
+        var generator = SeededGenerator(seed: Seed("seal").value)
+        var losses = SimulatedDisk.Losses()
         for count in 1... {
             let cluster = try HolderCluster()
-            var (isDeleted, isFrozen) = (false, false)
+            var isDeleted = false
+            var isFrozen = false
             func convert() throws {
                 let host = try cluster.host(1)
                 guard host.hasShards(of: 1) else { return }

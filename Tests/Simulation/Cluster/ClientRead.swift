@@ -72,7 +72,8 @@ struct ClientRead: Sendable {
     }
 
     private func read(_ volume: Volume, isConfirmed: Bool) {
-        let (content, host) = (content(in: volume), server.host)
+        let content = content(in: volume)
+        let host = server.host
         if let content, isConfirmed { world.checkRead(content, key: key, of: id, on: server) }
         switch content {
         case nil, .damaged?:

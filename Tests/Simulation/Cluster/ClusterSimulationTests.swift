@@ -30,9 +30,8 @@ import Testing
             let world = World(seed: seed, plant: plant, hasErasure: isEncoding)
             if self == .withRules || plant?.needsRules == true { world.rules = RuleOperator(world) }
             if self == .tiered {
-                (world.tier, world.rules) = (
-                    TierOperator(world), seed % 5 == 0 ? RuleOperator(world) : nil
-                )
+                world.tier = TierOperator(world)
+                world.rules = seed % 5 == 0 ? RuleOperator(world) : nil
             }
             if self == .uneven { UnevenCluster(world).run() } else { try? world.run() }
             return world
@@ -121,9 +120,8 @@ import Testing
 
     @Test func seedsHold() {
         let (first, outcome) = Self.runChosen(count: 200, .usual)
-        let (unmet, unmetByErasure) = (
-            outcome.coverage.unmet(inErasure: false), outcome.coverage.unmet(inErasure: true)
-        )
+        let unmet = outcome.coverage.unmet(inErasure: false)
+        let unmetByErasure = outcome.coverage.unmet(inErasure: true)
         print(
             "never met: \(unmet.count) pairs of a fault and a step, and \(unmetByErasure.count) "
                 + "in erasure coding")

@@ -26,9 +26,10 @@ struct DiskSurvey {
         let machines = world.machines.filter { $0.server != nil && $0 !== absent }
         let all = world.servers(with: id).map(\.machine)
         let base = all.first?.base(of: id)
-        (self.id, self.machines, self.base, holders) = (
-            id, machines, base, all.filter { $0 !== absent }
-        )
+        self.id = id
+        self.machines = machines
+        self.base = base
+        holders = all.filter { $0 !== absent }
         shards = world.shards[id].files.filter { file in
             file.intact == base && machines.contains { $0 === file.machine }
         }

@@ -244,7 +244,8 @@ import Testing
             var encodings: VolumeEncodings? { world.register.catalog[id]?.encodings }
             world.submit(Self.encode, id)
             try world.wait(for: "the encoding") { encodings?.listed.first?.isReady == true }
-            let (server, isBeforeFence) = (world.servers(with: id)[0], plant == .fenceReply)
+            let server = world.servers(with: id)[0]
+            let isBeforeFence = plant == .fenceReply
             let rebase = Directive(
                 volume: id, openID: server.status(id)?.openID ?? 0,
                 epoch: server.status(id)?.epoch ?? 0,
@@ -320,7 +321,8 @@ import Testing
             try world.complete(Self.encode, for: id)
             for machine in world.machines[4...] { machine.stop() }
             try world.wait(for: "a report") { world.health(of: id)?.has(.shardsLost) == true }
-            let (leader, refusal) = (try #require(world.leader), Box(""))
+            let leader = try #require(world.leader)
+            let refusal = Box("")
             world.timeline.spawn {
                 do {
                     try await Executor(leader).forgetServer("s5:8080")

@@ -75,19 +75,26 @@ extension Report {
             guard var entry = message.report.replicas[id], let status = replica.status else {
                 continue
             }
-            (entry.info, entry.status) = (replica.info, status)
-            (report.replicas[id], report.absences[id]) = (entry, nil)
+            entry.info = replica.info
+            entry.status = status
+            report.replicas[id] = entry
+            report.absences[id] = nil
         }
-        for id in message.delta.removed { (report.replicas[id], report.absences[id]) = (nil, nil) }
+        for id in message.delta.removed {
+            report.replicas[id] = nil
+            report.absences[id] = nil
+        }
         for (id, absence) in message.delta.absences where report.replicas[id] == nil {
             report.absences[id] = absence
         }
         for shard in message.delta.changedShards { report.shards[shard.id] = shard }
         for id in message.delta.removedShards { report.shards[id] = nil }
         for (id, entry) in message.report.replicas { report.replicas[id]?.isHeld = entry.isHeld }
-        (report.rooms, report.hasFailedDisk) = (message.report.rooms, message.report.hasFailedDisk)
+        report.rooms = message.report.rooms
+        report.hasFailedDisk = message.report.hasFailedDisk
         report.unconvertedShards = message.report.unconvertedShards
-        (report.isFull, report.peerFailures) = (message.report.isFull, message.report.peerFailures)
+        report.isFull = message.report.isFull
+        report.peerFailures = message.report.peerFailures
         return report
     }
 }

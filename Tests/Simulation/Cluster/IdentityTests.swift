@@ -13,7 +13,8 @@ import Testing
 @Suite(.serialized) struct IdentityTests {
     @Test func movedFilesTakeTheirMembersPlace() {
         World.play(racks: [1], directories: 2) { world in
-            let (id, machine) = (try world.makeVolume(0, on: [0]), world.machines[0])
+            let id = try world.makeVolume(0, on: [0])
+            let machine = world.machines[0]
             // Twice, because the second move is followed only if the first one updated the replica file.
             for _ in 0..<2 {
                 if machine.directory(of: id).id == machine.directory { machine.moveByHand(id) }
@@ -64,7 +65,8 @@ import Testing
     @Test(arguments: [VolumeMode.compatibility, .single])
     func aPowerCutDoesNotMakeAReactivatedReplicaLookStale(_ mode: VolumeMode) {
         World.play(racks: [2], seeds: 1...8) { world in
-            let (id, machine) = (try world.makeVolume(1, on: [0, 1]), world.machines[0])
+            let id = try world.makeVolume(1, on: [0, 1])
+            let machine = world.machines[0]
             guard let server = machine.server, let old = server.status(id)?.storedEpoch, old != 0
             else { throw World.Unmet(description: "no stored epoch") }
             try ReplicaRecorder(world.volume(id, on: 0), server).activate(
@@ -382,7 +384,8 @@ import Testing
             let id = try world.makeVolume(0, on: [0])
             world.submit(.move(from: nil, to: nil), id)
             try world.wait(for: "the verification") { world.steps(of: id) == ["verify"] }
-            let (volume, member) = (try world.volume(id, on: 1), world.machines[1])
+            let volume = try world.volume(id, on: 1)
+            let member = world.machines[1]
             try volume.checkpoint()
             guard let (generation, entry) = try volume.locate(1),
                 let file = generation.data.file as? SimulatedFile

@@ -124,7 +124,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         node = Network.firstMaster + term % 3
         began = world.now
         scheduler = Scheduler(world.settings)
-        (catalog, legacyMembership) = (world.register.catalog, world.register.legacyMembership)
+        catalog = world.register.catalog
+        legacyMembership = world.register.legacyMembership
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
     }
@@ -136,13 +137,15 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             wallSeconds: UInt64((World.origin + now) / second) + clockJump)
         conditions.untrustedSeconds = clockJump
         conditions.isWarmingUp = now - began < 3 * second
-        (conditions.lockHolder, conditions.stateVersion) = (lockHolder, stateVersion)
+        conditions.lockHolder = lockHolder
+        conditions.stateVersion = stateVersion
         return conditions
     }
 
     func end() {
         guard !hasEnded else { return }
-        (hasEnded, connections) = (true, [])
+        hasEnded = true
+        connections = []
         task?.cancel()
         task = nil
         notifyStateChanged()
@@ -172,7 +175,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             connection.lists.told = nil
             connection.machine.server?.statusChanged()
         }
-        let (before, isFirst) = (connection.report, connection.lastHeard == nil)
+        let before = connection.report
+        let isFirst = connection.lastHeard == nil
         if isFirst {
             let earlier = connections.first { $0.machine === connection.machine }
             if let earlier, earlier.key > connection.key { return false }
@@ -180,7 +184,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
             connections.append(connection)
             connections.sort { $0.machine.number < $1.machine.number }
         }
-        (connection.report, connection.lastHeard) = (report, world.now)
+        connection.report = report
+        connection.lastHeard = world.now
         if before.hasFailedDisk != report.hasFailedDisk {
             connection.setSilent(false)
             markDirty(world.oracle.ids)
@@ -396,7 +401,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws(StepError) -> DirectiveReply {
         try requireTerm()
-        let (machine, id) = (world.machine(at: server.url), directive.volume)
+        let machine = world.machine(at: server.url)
+        let id = directive.volume
         if case .heal(_, readsAll: true) = directive.action { verifications[id] = world.now }
         if case .rebase(let rebase) = directive.action, let target = rebase.target {
             world.shards.checkVerified(target, of: id, by: self)
@@ -425,7 +431,8 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         if case .shards(let operation) = call {
             return try await perform(operation, on: world.machine(at: server.url))
         }
-        let (machine, permit) = (world.machine(at: server.url), permit(call.volume))
+        let machine = world.machine(at: server.url)
+        let permit = permit(call.volume)
         world.disturbJob(of: call.volume, on: machine)
         return try await world.timeline.suspend(timeout: 60 * second) {
             (respond: @escaping Completion<CallResult>) in

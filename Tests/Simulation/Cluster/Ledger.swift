@@ -63,7 +63,8 @@ final class Ledger {
     private let mayHaveExpired: (Operation) -> Bool
 
     init(now: @escaping () -> Ticks, mayHaveExpired: @escaping (Operation) -> Bool) {
-        (self.now, self.mayHaveExpired) = (now, mayHaveExpired)
+        self.now = now
+        self.mayHaveExpired = mayHaveExpired
     }
 
     // MARK: Clients

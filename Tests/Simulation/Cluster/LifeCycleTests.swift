@@ -7,7 +7,9 @@ import Testing
 
 /// The steps by age, where they meet placement, repairs, drains and clocks.
 @Suite(.serialized) struct LifeCycleTests {
-    private static let (ssd, hdd, both) = (["ssd"], [""], ["ssd", ""])
+    private static let ssd = ["ssd"]
+    private static let hdd = [""]
+    private static let both = ["ssd", ""]
 
     @Test func aClockThatJumpsAheadMakesNoVolumeDue() {
         World.play(disks: [[Self.both]], seeds: 1...1) { world in
@@ -25,7 +27,8 @@ import Testing
             disks: [[Self.ssd, Self.ssd, Self.ssd]], seeds: 1...1, repairDelay: .seconds(20),
             hasErasure: true
         ) { world in
-            let (old, new) = (try world.makeVolume(0, on: [0]), try world.makeVolume(0, on: [1]))
+            let old = try world.makeVolume(0, on: [0])
+            let new = try world.makeVolume(0, on: [1])
             try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: old)
             world.machines[2].wipe()
             world.machines[2].start()

@@ -33,7 +33,10 @@ final class LossChecker {
         foreignFiles[file.volume, default: [:]][machine.diskNumber] = file
     }
 
-    func noteRestoredCatalog() { (catalogRestoredAt, changedSinceRestore) = (world.now, []) }
+    func noteRestoredCatalog() {
+        catalogRestoredAt = world.now
+        changedSinceRestore = []
+    }
 
     func noteCommit(of id: VolumeID, by leader: Leader) {
         guard catalogRestoredAt != nil, !changedSinceRestore.contains(id) else { return }

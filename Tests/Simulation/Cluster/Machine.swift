@@ -21,7 +21,10 @@ final class Machine: @unchecked Sendable {
         let diskType: String
 
         init(path: String, name: String, diskType: String) {
-            (self.path, self.name, id, self.diskType) = (path, name, DirectoryID(name), diskType)
+            self.path = path
+            self.name = name
+            id = DirectoryID(name)
+            self.diskType = diskType
         }
     }
 
@@ -193,7 +196,8 @@ final class Machine: @unchecked Sendable {
 
     func cutPower() {
         server?.end(closesConnections: false)
-        (server, hasPower) = (nil, false)
+        server = nil
+        hasPower = false
         var losses = SimulatedDisk.Losses()
         disk = disk.afterPowerCut(&world.generator, counting: &losses)
         recoverMoves()
@@ -282,14 +286,17 @@ final class Machine: @unchecked Sendable {
         guard let removed = removedDisk, !world.isOver else { return }
         world.tell("the disk of \(address.host) returns")
         wipe()
-        (removedDisk, diskNumber, directories) = (nil, removed.number, removed.directories)
+        removedDisk = nil
+        diskNumber = removed.number
+        directories = removed.directories
         refreshRows()
         load(removed.content)
         start()
     }
 
     private func insertEmptyDisk() {
-        (disk, diskNumber) = (SimulatedDisk(), world.nextNumber())
+        disk = SimulatedDisk()
+        diskNumber = world.nextNumber()
         replaceIndexes(world.makeDirectory())
         world.shards.noteFault()
         for slot in directories.indices { rename(slot) }
@@ -390,7 +397,8 @@ extension World {
 
     /// Copies the indexes of a directory to a new one.
     func copyDirectory(_ source: String) -> String {
-        let (target, files) = (makeDirectory(), PosixDisk())
+        let target = makeDirectory()
+        let files = PosixDisk()
         for name in (try? files.list(source)) ?? [] where name.hasSuffix(".lmdb") {
             guard let file = try? files.open("\(source)/\(name)", .read),
                 let copy = try? files.open("\(target)/\(name)", .createOrTruncate)

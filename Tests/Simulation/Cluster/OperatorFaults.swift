@@ -97,7 +97,8 @@ struct OperatorFaults {
     }
 
     private func addForeignVolume(_ id: VolumeID, to machine: Machine) {
-        let (builder, file) = (Server(machine), world.oracle.inventForeignFile(in: id))
+        let builder = Server(machine)
+        let file = world.oracle.inventForeignFile(in: id)
         guard
             let volume = try? Volume.create(
                 paths: machine.paths(id), environment: builder.engine, diskID: 0, diskType: "",

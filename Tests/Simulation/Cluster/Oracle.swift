@@ -178,7 +178,10 @@ final class History {
     }
 
     /// Gives up what was promised about a key.
-    func release(_ key: Int, at now: Ticks) { (keys[key].floor, keys[key].releasedAt) = (0, now) }
+    func release(_ key: Int, at now: Ticks) {
+        keys[key].floor = 0
+        keys[key].releasedAt = now
+    }
 }
 
 /// Everything that clients have asked for and were told, for the invariants that speak of members.
@@ -251,7 +254,8 @@ final class Oracle {
             history.isProtected(operation.key, since: operation.began)
         else { return false }
         let floor = max(history.keys[operation.key].floor, operation.began)
-        (history.keys[operation.key].floor, history.keys[operation.key].unread) = (floor, nil)
+        history.keys[operation.key].floor = floor
+        history.keys[operation.key].unread = nil
         history.keys[operation.key].current.removeAll { $0.ended < floor }
         return true
     }

@@ -14,7 +14,8 @@ import Testing
         crashes: Bool
     ) {
         World.play(racks: [3], directories: 2, seeds: 1...4) { world in
-            let (id, machine) = (try world.makeVolume(2, on: [0, 1, 2]), world.machines[0])
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            let machine = world.machines[0]
             for _ in 0..<4 {
                 let old = machine.directory(of: id)
                 world.setDrains([DrainKey.directory(old.name)])
@@ -44,8 +45,10 @@ import Testing
 
     @Test func aLoneServerDrainsADiskAndSurvivesAPowerCut() {
         World.play(racks: [1], directories: 2, catching: [.moveSync]) { world in
-            let (id, machine) = (try world.makeVolume(0, on: [0]), world.machines[0])
-            let (old, files) = (machine.directory(of: id), world.contents(id, on: 0))
+            let id = try world.makeVolume(0, on: [0])
+            let machine = world.machines[0]
+            let old = machine.directory(of: id)
+            let files = world.contents(id, on: 0)
             world.setDrains([DrainKey.directory(old.name)])
             try world.wait(for: "the move") {
                 world.lookup(id).isEmpty || world.register.catalog[id]?[old.id] != .member

@@ -275,7 +275,10 @@ extension World {
         {
             status.phase = .inactive
         }
-        if plant == .outdatedCatalog { (status.storedEpoch, status.wasActive) = (0, false) }
+        if plant == .outdatedCatalog {
+            status.storedEpoch = 0
+            status.wasActive = false
+        }
         guard plant == .successor || plant == .roles, let row = register.catalog[id] else {
             return status
         }

@@ -231,7 +231,8 @@ import Testing
     @Test func balancingEvensOutTheDisksOfOneServer() {
         World.play(racks: [1], directories: 2, seeds: 1...1) { world in
             let machine = world.machines[0]
-            (world.oracle.padding, machine.sizes) = (14_000, [500 << 10, 500 << 10])
+            world.oracle.padding = 14_000
+            machine.sizes = [500 << 10, 500 << 10]
             world.setDrains([DrainKey.directory(machine.directories[1].name)])
             let ids = try (0..<5).map { _ in try world.makeVolume(0, on: [0]) }
             world.drain([])

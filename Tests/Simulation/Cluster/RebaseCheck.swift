@@ -20,7 +20,9 @@ struct RebaseCheck {
             let progress = volume.compactor.prepared.withLock({ $0 }),
             let request = progress.rebase, let before = server.contents(id)
         else { return nil }
-        (self.server, self.volume, self.before) = (server, volume, before)
+        self.server = server
+        self.volume = volume
+        self.before = before
         generation = progress.target.number
         forfeited = before.indices.filter {
             request.acceptsLoss && (try? progress.copier.stillDamaged())?[NeedleKey($0 + 1)] != nil
@@ -37,7 +39,8 @@ struct RebaseCheck {
 
     /// Compares the replica with what it had, if the work has committed the rebase.
     func finish() {
-        let (world, id) = (server.world, volume.id)
+        let world = server.world
+        let id = volume.id
         guard let history = world.oracle.volumes[id], let after = server.contents(id),
             let reading = server.readings[id], reading.generation == generation
         else { return }
@@ -65,7 +68,8 @@ struct RebaseCheck {
     }
 
     private var contentsWithoutIndex: [Content]? {
-        let (world, disk) = (server.world, SimulatedDisk())
+        let world = server.world
+        let disk = SimulatedDisk()
         let paths = VolumePaths(
             directory: "/copy", indexDirectory: world.makeDirectory(), name: volume.paths.name)
         defer { World.removeTree(paths.indexDirectory) }

@@ -157,7 +157,8 @@ import Testing
             let id = try world.makeVolume(1, on: [0, 1])
             world.machines[1].takeBackup()
             try world.put(0, in: id, on: 0)
-            let (catalog, wanted) = (world.register, world.contents(id, on: 0))
+            let catalog = world.register
+            let wanted = world.contents(id, on: 0)
             world.machines[0].stop()
             try world.restoreSnapshot(on: 1)
             try world.run(for: 5 * second)

@@ -6,7 +6,8 @@ import Testing
 @testable import Cluster
 
 @Suite struct RowInvariantTests {
-    private static let (a, b) = (DirectoryID("a"), DirectoryID("b"))
+    private static let a = DirectoryID("a")
+    private static let b = DirectoryID("b")
     private static let encoding = Encoding(id: 7, ratio: .standard, startedAt: 0)
 
     private func row(

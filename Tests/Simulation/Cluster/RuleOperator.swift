@@ -25,7 +25,9 @@ final class RuleOperator: @unchecked Sendable {
 
     /// Adds servers on which every replication fits with either disk type, and starts the changes.
     func begin() {
-        let (ssd, hdd, both) = (["ssd"], [""], ["ssd", ""])
+        let ssd = ["ssd"]
+        let hdd = [""]
+        let both = ["ssd", ""]
         let rackA = [
             [both, both, both], [both, both, ssd, hdd], [ssd, ssd, both, hdd, hdd],
             [ssd, ssd, ssd, hdd, hdd, hdd],

@@ -80,9 +80,8 @@ import Testing
 
     @Test func blockedRequestsDoNotHoldBackOthers() {
         World.play(racks: [2], seeds: 1...1) { world in
-            let (blocked, other) = (
-                try world.makeVolume(0, on: [0]), try world.makeVolume(0, on: [1])
-            )
+            let blocked = try world.makeVolume(0, on: [0])
+            let other = try world.makeVolume(0, on: [1])
             guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
             // No executor drives this scheduler, so its jobs run until the test ends them.
             var scheduler = Scheduler(world.settings)

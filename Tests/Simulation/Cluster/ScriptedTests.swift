@@ -138,7 +138,8 @@ import Testing
             try world.run(for: 3 * second)
             world.recoverMasters()
 
-            var (wasHealthy, hasAwaited) = (false, false)
+            var wasHealthy = false
+            var hasAwaited = false
             try world.wait(for: "the difference to be found") {
                 guard let health = world.health(of: id) else { return false }
                 if !hasAwaited, world.steps(of: id).contains("prepare") {

@@ -23,7 +23,8 @@ struct VolumeImage: Sendable {
         var rows = try volume.legacyIndex()
         while let piece = try rows.next() { index += piece }
         info = try volume.infoFile()
-        (origin.indexedLength, origin.gaps) = (snapshot.length, volume.inheritedGaps)
+        origin.indexedLength = snapshot.length
+        origin.gaps = volume.inheritedGaps
         origin.lastWrite = UInt64(clamping: volume.info.modifiedAtSecond)
     }
 }
@@ -35,15 +36,15 @@ extension Server {
     func perform(
         _ sent: Directive, _ permit: Permit?, _ respond: @escaping Completion<DirectiveReply>
     ) -> Task<Void, Never> {
-        let (directive, host) = (
-            world.site?.plant?.rewrite(sent) ?? world.planted(sent, at: self), host
-        )
+        let directive = world.site?.plant?.rewrite(sent) ?? world.planted(sent, at: self)
+        let host = host
         if let permit { permits[directive.volume] = permit }
         return world.timeline.spawn { [self] in
             if let reply = world.plantedReply(to: directive, at: self) {
                 return respond(.success(reply))
             }
-            let (text, id) = (World.isTelling ? "\(name): \(directive.text)" : "", directive.volume)
+            let text = World.isTelling ? "\(name): \(directive.text)" : ""
+            let id = directive.volume
             if case .reconcile(let plan) = directive.action, status(id)?.epoch == directive.epoch {
                 world.merges.note(plan, of: id, at: self)
                 if plan.savesDisplaced { merging.insert(id) } else { merging.remove(id) }
@@ -187,7 +188,8 @@ extension Server {
         guard machine.sizes.isEmpty || machine.place(id, bytes: UInt64(image.data.count)) else {
             throw NeedleError.diskFull("no room for another volume")
         }
-        let (paths, disk) = (machine.paths(id), machine.disk)
+        let paths = machine.paths(id)
+        let disk = machine.disk
         try paths.removeFiles(disk)
         let file = try disk.open(paths.incoming, .createOrTruncate)
         let rows = try disk.openNameless(in: paths.directory)

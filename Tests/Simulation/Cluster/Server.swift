@@ -155,7 +155,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func serve(_ volume: Volume) {
-        (volumes[volume.id], absences[volume.id], readings[volume.id]) = (volume, nil, nil)
+        volumes[volume.id] = volume
+        absences[volume.id] = nil
+        readings[volume.id] = nil
         world.losses.noteFault(of: volume.id, on: machine)
         world.merges.noteOpening(of: volume, on: self)
         world.touch(volume.id)
@@ -173,9 +175,13 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func end(closesConnections: Bool) {
         world.tell("\(name) ends")
         outage.end()
-        (isAlive, machine.endedAt) = (false, world.now)
+        isAlive = false
+        machine.endedAt = world.now
         closeIndexes()
-        (volumes, replicaHost, shards, seaweedFS) = ([:], nil, nil, nil)
+        volumes = [:]
+        replicaHost = nil
+        shards = nil
+        seaweedFS = nil
         if closesConnections, let connection,
             world.isOpen(from: machine.number, to: connection.leader.node)
         {
@@ -310,7 +316,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     private func sendHeartbeat() {
-        (isHeartbeatScheduled, isHeartbeatDue) = (false, true)
+        isHeartbeatScheduled = false
+        isHeartbeatDue = true
         guard !isStopping else { return }
         if connection?.isUsable != true {
             guard let leader = world.leader, world.isOpen(from: machine.number, to: leader.node),
@@ -321,7 +328,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         guard let connection, world.isOpen(from: machine.number, to: connection.leader.node) else {
             return
         }
-        (isHeartbeatDue, lastHeartbeat) = (false, world.now)
+        isHeartbeatDue = false
+        lastHeartbeat = world.now
         let isLossy =
             world.isFaulty
             && (world.plant == .digest || world.plant == nil && world.seed / 2 % 4 == 3)
@@ -331,7 +339,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             guard messages.allSatisfy({ leader.receive($0, over: connection) }),
                 world.isOpen(from: leader.node, to: machine.number)
             else { return }
-            let (authority, site) = (leader.catalog.authority, leader.catalog.site.state)
+            let authority = leader.catalog.authority
+            let site = leader.catalog.site.state
             after(world.pick(100...1000)) { [self] in
                 guard self.connection === connection else { return }
                 obey(site)
@@ -377,7 +386,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             name: volume.paths.name)
         let owner = VolumeMove.Owner(didSwitch: { [self, id = volume.id] result in
             world.coverage.count("moves between disks")
-            (volumes[id], readings[id]) = (try? result.get(), nil)
+            volumes[id] = try? result.get()
+            readings[id] = nil
             if let moved = volumes[id] {
                 world.merges.noteOpening(of: moved, on: self)
             } else {
@@ -447,7 +457,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             world.request(
                 from: machine.number, to: peer,
                 { [world] server, reply in
-                    let (host, read) = (server.host, world.planted(read, at: server))
+                    let host = server.host
+                    let read = world.planted(read, at: server)
                     world.timeline.spawn {
                         do throws(StepError) {
                             reply(.success(try await host.read(read)))

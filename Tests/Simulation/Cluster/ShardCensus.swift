@@ -75,7 +75,8 @@ struct ShardCensus {
             let found = bucket?.bytes(
                 place.offset..<place.offset + UInt64(bytes.count), of: place.encoding, in: volume)
         {
-            (bytes, isRead) = (found, true)
+            bytes = found
+            isRead = true
         }
         if isRead,
             let needle = try? StoredNeedle(

@@ -115,7 +115,8 @@ final class ShardChecker {
 
     /// Checks the disks after a server has carried out a request that writes or removes shards.
     func checkChange(of id: VolumeID, by server: Server, _ permit: Permit) {
-        let (before, gone) = (self[id].files, recount(id))
+        let before = self[id].files
+        let gone = recount(id)
         var verifiedAt: Ticks? = world.now
         // A damaged shard is not among those that are `gone`, but may have had the last good pages.
         for file in before
@@ -151,7 +152,8 @@ final class ShardChecker {
     /// Checks that a power cut would spare a shard that its server has vouched for.
     func checkDurability(of shard: ShardID, on machine: Machine) {
         let durable = machine.disk.state.withLock { $0.durableNames }
-        var (generator, losses) = (SeededGenerator(seed: 0), SimulatedDisk.Losses())
+        var generator = SeededGenerator(seed: 0)
+        var losses = SimulatedDisk.Losses()
         let isDurable = self[shard.volume].files.contains {
             $0.id == shard && durable[$0.path] === $0.inode
                 && $0.inode.afterPowerCut(&generator, 0, &losses) == $0.inode.content
@@ -244,7 +246,8 @@ final class ShardChecker {
     /// What keeps the shards of a volume from being in order.
     func problem(of id: VolumeID) -> String? {
         if world.takeovers[id]?.hasWorkLeft == true { return "it has SeaweedFS's shards" }
-        let (files, row) = (self[id].files, world.oracle.volumes[id]?.row)
+        let files = self[id].files
+        let row = world.oracle.volumes[id]?.row
         guard let row, row.stage != .deleted, let base = basesInUse(of: id).first else {
             guard files.isEmpty else { return "it has shards that no member uses" }
             let isPlain = row?.encodings.plainReplication == nil || row?.stage == .deleted

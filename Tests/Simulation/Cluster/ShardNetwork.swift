@@ -62,7 +62,8 @@ struct ShardNetwork: ShardEnvironment {
         _ name: VolumeName, diskType: String, bytes: UInt64,
         _ fill: (inout DataFileWriter) throws -> Void
     ) throws {
-        let (id, machine) = (name.id, server.machine)
+        let id = name.id
+        let machine = server.machine
         guard !machine.has(id), server.absences[id] ?? .expired == .expired else {
             throw NeedleError.exists(id)
         }
@@ -128,7 +129,9 @@ struct ShardNetwork: ShardEnvironment {
         private let network: ShardNetwork
 
         init(_ sink: any ShardSink, to address: PeerAddress, over network: ShardNetwork) {
-            (self.sink, self.address, self.network) = (sink, address, network)
+            self.sink = sink
+            self.address = address
+            self.network = network
         }
 
         func append(_ pages: [UInt8]) throws(StepError) { try sink.append(pages) }

@@ -216,7 +216,8 @@ final class Takeover {
 
     /// Whether a part of a file's record is unreadable, and too little parity is left to restore it.
     private func isBeyondParity(_ key: Int) -> Bool {
-        let (files, size) = (usableFiles, shards[0].count)
+        let files = usableFiles
+        let size = shards[0].count
         let present = Set(files.map(\.id.number))
         return Dictionary(grouping: records[key]) { $0 / size }.contains { shard, offsets in
             let damaged = files.filter { file in

@@ -84,7 +84,8 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
             guard let event = pop() else { return false }
             guard let action = event.action else { continue }
             event.action = nil
-            (now, events) = (event.time, events + 1)
+            now = event.time
+            events += 1
             trace = (trace ^ UInt64(event.time &* 31 &+ event.order)) &* 0x100_0000_01b3
             action()
             break

@@ -55,10 +55,11 @@ final class UnevenCluster {
     }
 
     private func setUp() throws {
-        (world.isFaulty, world.settings.repairDelay, world.oracle.padding) = (
-            false, .seconds(5), 14_000
-        )
-        let (racks, sharesHosts) = (world.pick(1...4), world.chance(50))
+        world.isFaulty = false
+        world.settings.repairDelay = .seconds(5)
+        world.oracle.padding = 14_000
+        let racks = world.pick(1...4)
+        let sharesHosts = world.chance(50)
         let centers = world.chance(35) ? world.pick(1...racks) : 1
         for number in 0..<Network.firstMaster {
             let rack = number < racks ? number : world.pick(0...racks - 1)
@@ -80,12 +81,14 @@ final class UnevenCluster {
     /// Runs until no job has started for longer than a repair waits, and than a heartbeat takes.
     private func rest() throws {
         let deadline = world.now + 600 * second
-        var (last, since) = (Int?.none, world.now)
+        var last = Int?.none
+        var since = world.now
         while world.now < since + 9 * second {
             try world.run(for: second)
             let newest = world.leader?.scheduler.jobs.map(\.id).max()
             if newest != last || world.leader?.scheduler.running.isEmpty != true {
-                (last, since) = (newest, world.now)
+                last = newest
+                since = world.now
             }
             try world.expect(world.now < deadline, "the leader's jobs to end")
         }

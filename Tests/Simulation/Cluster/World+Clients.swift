@@ -55,7 +55,8 @@ struct ClientChange: Change {
         _ peer: String, _ stamp: ChangeStamp, isProbe: Bool,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        let (world, hasResponded) = (server.world, Box(false))
+        let world = server.world
+        let hasResponded = Box(false)
         let respond: Completion<ChangeOutcome<Void>> = { [server] result in
             guard !hasResponded.value else { return }
             hasResponded.value = true
@@ -98,7 +99,8 @@ extension Server {
         _ operation: Operation, to volume: Volume, condition: NeedleCondition? = nil,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
-        let (id, key) = (volume.id, NeedleKey(operation.key + 1))
+        let id = volume.id
+        let key = NeedleKey(operation.key + 1)
         world.oracle.volumes[id]?.pending += 1
         let finish = { @Sendable [self] (result: Result<Void, NeedleError>) in
             world.oracle.volumes[id]?.pending -= 1
@@ -241,7 +243,8 @@ extension World {
         let change = ClientChange(
             operation: operation, server: server, volume: volume, expected: expected,
             givesUp: completion == nil && operation.number.isMultiple(of: 8))
-        let (peer, epoch) = (server.longDeadPeer(of: volume), server.status(id)?.epoch)
+        let peer = server.longDeadPeer(of: volume)
+        let epoch = server.status(id)?.epoch
         tell("\(server.name) coordinates \(operation.text)")
         server.host.submit(change, to: volume) { [self] admission in
             if server.isAlive { fanOut(change, admission) }
@@ -272,7 +275,8 @@ extension World {
     }
 
     private func acknowledge(_ change: ClientChange) {
-        let (id, server) = (change.volume.id, change.server)
+        let id = change.volume.id
+        let server = change.server
         losses.ledger.acknowledge(change.operation)
         oracle.volumes[id]?.refusedSince = nil
         review(id)
@@ -287,7 +291,8 @@ extension World {
 
     /// Stands in for the HTTP path of compatibility mode; it records no hints.
     private func fanOut(_ change: ClientChange, _ admission: Admission) {
-        let (operation, server) = (change.operation, change.server)
+        let operation = change.operation
+        let server = change.server
         let lookup = leader.flatMap { ReplicaSet(operation.volume, in: $0) }?.lookup ?? []
         let peers = lookup.map { machine(at: $0.server.url) }.filter { $0 !== server.machine }
         let left = Box(peers.count + 1 < change.volume.replication.copies ? 0 : peers.count + 1)

@@ -90,7 +90,8 @@ extension World {
         if aim?.faults.isEmpty == false, aim?.step == .record || chance(50) {
             timeline.after(pick(0...2500)) { self.strike(id, on: self.chance(70) ? machine : nil) }
         }
-        let (isRequest, isFault) = (chance(10), chance(12))
+        let isRequest = chance(10)
+        let isFault = chance(12)
         guard isRequest || isFault else { return }
         timeline.after(pick(0...2500)) { [self] in
             guard isFaulty else { return }

@@ -72,7 +72,8 @@ extension World {
 
     func noteCommit(of id: VolumeID) {
         guard let history = oracle.volumes[id] else { return }
-        let (earlier, before) = (history.row, history.row?.members ?? [])
+        let earlier = history.row
+        let before = history.row?.members ?? []
         history.row = register.catalog[id].map(folded)
         if let row = history.row, row.memberEpoch != earlier?.memberEpoch {
             // The commit of a reconfiguration has the epoch that its first commit began.
@@ -219,7 +220,8 @@ extension World {
 
     func checkDeletion(of id: VolumeID, on server: Server, _ permit: Permit?) {
         guard let history = oracle.volumes[id], let row = history.row else { return }
-        let (name, directory) = (server.name, server.machine.directory)
+        let name = server.name
+        let directory = server.machine.directory
         guard let permit else { return fail(3, "\(name) deletes volume \(id) unasked") }
         coverage.count(permit.isForced ? "forced deletions" : "verified deletions")
         // Recovered masters cannot call back what their predecessors have sent.

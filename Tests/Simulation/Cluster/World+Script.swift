@@ -23,7 +23,8 @@ extension World {
     ) {
         @Sendable func failure(_ seed: UInt64, _ plant: Plant?) -> String? {
             let world = World(seed: seed, plant: plant, hasErasure: hasErasure)
-            (world.isFaulty, world.settings.repairDelay) = (false, repairDelay)
+            world.isFaulty = false
+            world.settings.repairDelay = repairDelay
             do {
                 try world.inDirectory {
                     if !disks.isEmpty { world.rules = RuleOperator(world) }

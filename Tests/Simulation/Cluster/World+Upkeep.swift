@@ -166,7 +166,8 @@ extension World {
 
     private func undelete(_ key: Int, of id: VolumeID, on server: Server, _ file: Restoration) {
         guard let history = oracle.volumes[id] else { return }
-        let (began, first) = (now, oracle.operations.count)
+        let began = now
+        let first = oracle.operations.count
         let isLive =
             history.isPromised(key) && !isOnItsOwn(server, id)
             && !history.keys[key].current.contains { $0.isDelete || $0.fileNumber == file.number }

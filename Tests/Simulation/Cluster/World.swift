@@ -231,7 +231,8 @@ final class World: @unchecked Sendable {
 
     /// Ends all masters and servers.
     func stop() {
-        (isOver, isFaulty) = (true, false)
+        isOver = true
+        isFaulty = false
         election?.action = nil
         for leader in leaders { leader.end() }
         for machine in machines { machine.crash() }
@@ -244,7 +245,9 @@ final class World: @unchecked Sendable {
         coverage.count("events", timeline.events)
         stop()
         while timeline.step() {}
-        (leader, leaders, network) = (nil, [], Network())
+        leader = nil
+        leaders = []
+        network = Network()
         World.removeTree(root)
     }
 
@@ -320,7 +323,9 @@ final class World: @unchecked Sendable {
     /// The masters start from a snapshot of their disk, and cannot tell.
     func restoreMasters(_ state: MasterState, after delay: Ticks) {
         for leader in leaders { leader.end() }
-        (register, earlierRegister, oracle.isCatalogRestored) = (state, state, true)
+        register = state
+        earlierRegister = state
+        oracle.isCatalogRestored = true
         losses.noteRestoredCatalog()
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: delay)
@@ -346,7 +351,8 @@ extension VolumeRow {
             id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
             stage: stage, mode: mode, epoch: epoch, memberEpoch: memberEpoch,
             isResizing: isResizing, hasDiverged: hasDiverged, replicas: replicas)
-        (row.revision, row.encodings) = (revision, encodings)
+        row.revision = revision
+        row.encodings = encodings
         return row
     }
 

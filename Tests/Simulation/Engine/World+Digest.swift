@@ -47,7 +47,8 @@ extension World {
             if expectsDigest { throw Violation("the digest was lost") }
             return
         }
-        var (sum, files) = (UInt64(0), UInt64(0))
+        var sum = UInt64(0)
+        var files = UInt64(0)
         for key in oracle.names {
             let state = try volume.keyState(key)
             guard let version = oracle.visible(key) else {
@@ -65,11 +66,13 @@ extension World {
             guard state?.fingerprint == expected else {
                 throw Violation("needle \(key) has a wrong fingerprint")
             }
-            (sum, files) = (sum &+ expected, files + 1)
+            sum &+= expected
+            files += 1
         }
         for key in oracle.rotten {
             guard let state = try volume.keyState(key), !state.isDeleted else { continue }
-            (sum, files) = (sum &+ state.digestTerm, files + 1)
+            sum &+= state.digestTerm
+            files += 1
         }
         guard digest == (sum, files) else {
             throw Violation("the digest is \(digest), expected \((sum, files))")

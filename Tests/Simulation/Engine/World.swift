@@ -172,7 +172,8 @@ final class World {
             disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == .recovery } }
         case .cutAtFirstDamage, nil: break
         }
-        let (from, to) = (indexDirectory, "\(root)/index-\(indexNumber + 1)")
+        let from = indexDirectory
+        let to = "\(root)/index-\(indexNumber + 1)"
         disk.whenCut.withLock { $0 = { World.copyIndexes(from, to) } }
         disk.cut(after: count)
     }

@@ -57,7 +57,8 @@ struct History {
     /// A number for a state, quickly made: different states that come up have different ones.
     static func digest(_ state: MasterState) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        let (first, last) = (state.allocations.first, state.allocations.last)
+        let first = state.allocations.first
+        let last = state.allocations.last
         for value in [
             UInt64(state.maxVolumeID), state.keyCeiling, UInt64(state.allocations.count),
             first?.request.high ?? 0, last?.request.high ?? 0, UInt64(last?.first ?? 0),

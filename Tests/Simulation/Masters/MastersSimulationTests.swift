@@ -40,7 +40,8 @@ import Testing
                 let world = MastersWorld(seed: seed, mutant: mutant)
                 var failure: Failure?
                 do { try world.run() } catch { failure = Failure(seed: seed, text: "\(error)") }
-                let (coverage, trace) = (world.coverage, world.trace)
+                let coverage = world.coverage
+                let trace = world.trace
                 shared.withLock { shared in
                     shared.digest &+= trace &* (2 * seed + 1)
                     shared.coverage.add(coverage)
@@ -91,7 +92,8 @@ import Testing
     /// Within one process; `tools/dev/simulate` compares two, which hash differently.
     @Test func theSameSeedGivesTheSameRun() throws {
         for seed in UInt64(1)...20 {
-            let (one, two) = (MastersWorld(seed: seed), MastersWorld(seed: seed))
+            let one = MastersWorld(seed: seed)
+            let two = MastersWorld(seed: seed)
             try one.run()
             try two.run()
             #expect(one.trace == two.trace, "seed \(seed)")

@@ -141,7 +141,8 @@ extension MastersWorld {
     /// no election can be open in which it has voted.
     private func canForget(_ node: Int) -> Bool {
         let master = masters[node]
-        let (committed, term) = (history.lastCommitted, master.store.durable.hardState.term)
+        let committed = history.lastCommitted
+        let term = master.store.durable.hardState.term
         guard committed > 1, master.store.isIdle, canLose(node),
             master.store.lastIndex <= committed
         else { return false }

@@ -10,7 +10,9 @@ struct Figures: Sendable, CustomStringConvertible {
 
         mutating func add(_ run: Ratio, target: Double) {
             guard run.base > 0 else { return }
-            (amount, base, runs) = (amount + run.amount / run.base, base + 1, runs + 1)
+            amount += run.amount / run.base
+            base += 1
+            runs += 1
             worst = max(worst, run.amount / run.base)
             if run.amount / run.base > target { runsAboveTarget += 1 }
         }

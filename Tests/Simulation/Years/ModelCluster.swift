@@ -31,7 +31,8 @@ final class ModelCluster {
 
     init(_ scenario: Scenario, seed: UInt64, plant: Plant?) {
         servers = scenario.servers.enumerated().map { ModelServer(number: $0, $1, plant: plant) }
-        (self.plant, users) = (plant, Dictionary(scenario.users.map { ($0.name, $0) }) { $1 })
+        self.plant = plant
+        users = Dictionary(scenario.users.map { ($0.name, $0) }) { $1 }
         configuration.warmUpSeconds = 0
         if !scenario.balances { configuration.balanceIntervalSeconds = 0 }
         master = MasterShared(
@@ -68,7 +69,8 @@ final class ModelCluster {
 
     /// Begins a new term, which knows nothing but the catalog.
     func elect() {
-        let (catalog, accepted) = (master.topology.catalog, master.topology.acceptedVolumeID)
+        let catalog = master.topology.catalog
+        let accepted = master.topology.acceptedVolumeID
         _ = master.endTerm()
         _ = master.beginTerm(1, MasterState(), configuration, isSuccessor: false)
         master.topology.catalog = catalog
@@ -186,10 +188,12 @@ final class ModelCluster {
     func settle() {
         let threshold = configuration.garbageThreshold
         let due = withScheduler { scheduler, map, conditions in
-            var (ids, next) = ([VolumeID](), VolumeID?(0))
+            var ids = [VolumeID]()
+            var next = VolumeID?(0)
             while let first = next {
                 let page = scheduler.vacuumCandidates(from: first, map, conditions)
-                (ids, next) = (ids + page.ids, page.next)
+                ids += page.ids
+                next = page.next
             }
             return ids
         }
@@ -205,7 +209,8 @@ final class ModelCluster {
     /// Runs jobs side by side until none is left, and returns whether any has claimed space.
     @discardableResult
     private func runJobs() -> Bool {
-        var (running, hasClaimed) = ([ModelJob](), false)
+        var running = [ModelJob]()
+        var hasClaimed = false
         while true {
             let (started, hasMore) = withScheduler { scheduler, map, conditions in
                 let next = scheduler.next(map, conditions)

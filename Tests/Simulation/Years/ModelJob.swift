@@ -21,7 +21,10 @@ final class ModelJob {
     private(set) var hasClaimed: Bool
 
     init(_ job: Job, in cluster: ModelCluster) {
-        (self.job, self.cluster, steps, hasClaimed) = (job, cluster, job.steps, !job.claims.isEmpty)
+        self.job = job
+        self.cluster = cluster
+        steps = job.steps
+        hasClaimed = !job.claims.isEmpty
     }
 
     private var id: VolumeID { job.volume }
@@ -93,7 +96,8 @@ final class ModelJob {
         }
         switch cluster.withScheduler({ $0.startPart(toward: goal, of: id, $1, $2) }) {
         case .success(let part):
-            (steps, waitingSince) = ((part?.steps ?? []) + steps.dropFirst(), nil)
+            steps = (part?.steps ?? []) + steps.dropFirst()
+            waitingSince = nil
             hasClaimed = hasClaimed || part?.claims.isEmpty == false
             return true
         case .failure(let obstacle):
@@ -130,8 +134,10 @@ final class ModelJob {
         for replica in replicas where row[replica.disk.id] == .member {
             replica.change { replica in
                 replica.status.phase = row.mode == .single ? .single : .active
-                (replica.status.epoch, replica.status.isWitness) = (row.memberEpoch, true)
-                (replica.status.goal, replica.status.standby) = (row.encodings.goal, 0)
+                replica.status.epoch = row.memberEpoch
+                replica.status.isWitness = true
+                replica.status.goal = row.encodings.goal
+                replica.status.standby = 0
                 replica.replication = row.replication
             }
         }
@@ -145,12 +151,16 @@ final class ModelJob {
                 ofType: diskType, for: source?.diskBytes ?? 0, needsSlot: source?.isThin != true)
         else { throw StepError(.failed, "\(server.url) has no room for a replica") }
         let replica = ModelReplica(of: volume, on: disk, openID: cluster.newID())
-        (disk.replicas[id], volume.replicas) = (replica, volume.replicas + [replica])
+        disk.replicas[id] = replica
+        volume.replicas += [replica]
         replica.change { replica in
             guard let source else { return }
-            (replica.records, replica.tombstones) = (source.records, source.tombstones)
-            (replica.expired, replica.revision) = (source.expired, source.revision)
-            (replica.status.base, replica.formerSize) = (source.status.base, source.formerSize)
+            replica.records = source.records
+            replica.tombstones = source.tombstones
+            replica.expired = source.expired
+            replica.revision = source.revision
+            replica.status.base = source.status.base
+            replica.formerSize = source.formerSize
         }
         return replica
     }
@@ -174,7 +184,8 @@ final class ModelJob {
             let disk = cluster.disks.first(where: { $0.id == new }),
             disk.space.usable >= replica.diskBytes, replica.isThin || disk.freeSlots > 0
         else { throw StepError(.failed, "the other disk has no room") }
-        (replica.disk.replicas[id], disk.replicas[id]) = (nil, replica)
+        replica.disk.replicas[id] = nil
+        disk.replicas[id] = replica
         replica.change { $0.disk = disk }
         update { row in
             row.followMove(from: old, to: new)
@@ -189,7 +200,9 @@ final class ModelJob {
                 row.members.filter { !change.drop.contains($0) } + [added].compactMap(\.self)
             switch change.transition {
             case .toEncoded: row.encodings.plainReplication = row.replication
-            case .toPlain: (row.encodings.plainReplication, row.encodings.decodedAt) = (nil, now)
+            case .toPlain:
+                row.encodings.plainReplication = nil
+                row.encodings.decodedAt = now
             case nil: break
             }
             row.encodings.retire(change.retire)
@@ -257,18 +270,18 @@ final class ModelJob {
         case .write(let source, let ratio, _, let targets):
             var encoding = Encoding(id: cluster.newID(), ratio: ratio, startedAt: cluster.now)
             update { $0.encodings.list(encoding, isReady: false) }
-            (encoding.baseSize, encoding.blockSize) = (replica(in: source)?.size ?? 8, 4096)
-            (encoding.pageSize, encoding.checksums) = (
-                4096, Array(repeating: 1, count: ratio.total)
-            )
+            encoding.baseSize = replica(in: source)?.size ?? 8
+            encoding.blockSize = 4096
+            encoding.pageSize = 4096
+            encoding.checksums = Array(repeating: 1, count: ratio.total)
             written = encoding
             try write(encoding, to: targets)
         case .upload(let source):
             var encoding = Encoding(id: cluster.newID(), ratio: nil, startedAt: cluster.now)
             update { $0.encodings.list(encoding, isReady: false) }
-            (encoding.baseSize, encoding.pageSize, encoding.checksums) = (
-                replica(in: source)?.size ?? 8, 16 << 20, [1]
-            )
+            encoding.baseSize = replica(in: source)?.size ?? 8
+            encoding.pageSize = 16 << 20
+            encoding.checksums = [1]
             written = encoding
         case .findObjects: break
         case .confirm: update { row in written.map { row.encodings.list($0, isReady: true) } }
@@ -292,10 +305,11 @@ final class ModelJob {
         for target in targets {
             var shard = ShardStatus(
                 ShardID(volume: id, encoding: encoding.id, number: target.location.number))
-            (shard.collection, shard.ratio, shard.checksum) = (job.collection, encoding.ratio, 1)
-            (shard.size, shard.nonce) = (
-                encoding.shardSize + encoding.shardSize / 1000, cluster.newID()
-            )
+            shard.collection = job.collection
+            shard.ratio = encoding.ratio
+            shard.checksum = 1
+            shard.size = encoding.shardSize + encoding.shardSize / 1000
+            shard.nonce = cluster.newID()
             func rank(_ disk: ModelDisk) -> (Int, Int64) {
                 (
                     disk.shards.keys.count { $0.encoding == encoding.id },

@@ -13,7 +13,8 @@ final class ModelDisk {
     var replicas: [VolumeID: ModelReplica] = [:] { didSet { noteChange() } }
     var shards: [ShardID: ShardStatus] = [:] {
         didSet {
-            (shardSets, server.haveShardsChanged) = (nil, true)
+            shardSets = nil
+            server.haveShardsChanged = true
             noteChange()
         }
     }
@@ -28,7 +29,9 @@ final class ModelDisk {
     private var shardSets: (total: UInt64, largest: UInt64)?
 
     init(_ hardware: Scenario.Disk, number: Int, of server: ModelServer) {
-        (self.hardware, self.number, self.server) = (hardware, number, server)
+        self.hardware = hardware
+        self.number = number
+        self.server = server
         slots = hardware.slots
     }
 
@@ -43,7 +46,8 @@ final class ModelDisk {
     }
 
     var freeSlots: Int {
-        let (usable, spare) = (space.usable, 15 - (takenSlots + 7) % 8)
+        let usable = space.usable
+        let spare = 15 - (takenSlots + 7) % 8
         guard !isLow else { return 0 }
         switch slots {
         case .usual: return spare
@@ -57,7 +61,10 @@ final class ModelDisk {
         }
     }
 
-    func noteChange() { (measured, server.hasChanged) = (nil, true) }
+    func noteChange() {
+        measured = nil
+        server.hasChanged = true
+    }
 
     private func measureShards() -> (total: UInt64, largest: UInt64) {
         var sets: [EncodingID: UInt64] = [:]
@@ -67,9 +74,10 @@ final class ModelDisk {
 
     private func measure() -> (space: SpaceReport, floor: UInt64) {
         if let measured { return measured }
-        var (used, compaction, decoding, deletes) = (
-            temporaryBytes, UInt64(0), UInt64(0), UInt64(0)
-        )
+        var used = temporaryBytes
+        var compaction = UInt64(0)
+        var decoding = UInt64(0)
+        var deletes = UInt64(0)
         for replica in replicas.values {
             let files = replica.volume.liveFiles
             let rewritten = replica.volume.liveBytes + files * 104
@@ -112,7 +120,8 @@ final class ModelServer {
     private var reportedShards: [ShardID: ShardStatus] = [:]
 
     init(number: Int, _ hardware: [Scenario.Disk], plant: Plant?) {
-        (url, self.plant) = ("s\(number):8080", plant)
+        url = "s\(number):8080"
+        self.plant = plant
         disks = hardware.enumerated().map { ModelDisk($1, number: $0, of: self) }
     }
 
@@ -138,7 +147,8 @@ final class ModelServer {
         let names = disks.map(\.name)
         var heartbeat = Heartbeat(
             server: ServerIdentity(id: url, url: url, directories: Set(names), disks: names))
-        (heartbeat.level, heartbeat.server.hasObjectStore) = (.current, true)
+        heartbeat.level = .current
+        heartbeat.server.hasObjectStore = true
         for disk in disks { addSpace(of: disk, to: &heartbeat) }
         let ids = isFull ? disks.flatMap(\.replicas.keys) : Array(changed)
         var listed: [VolumeInfo] = []
@@ -152,7 +162,9 @@ final class ModelServer {
         }
         if isFull { heartbeat.volumes = listed } else { heartbeat.changed = listed }
         for id in expired { heartbeat.absences[id] = .expired }
-        (changed, expired, hasChanged) = ([], [], false)
+        changed = []
+        expired = []
+        hasChanged = false
         guard exchange(&haveShardsChanged, with: false) || isFull else { return heartbeat }
         let shards = disks.reduce(into: [ShardID: ShardStatus]()) { $0.merge($1.shards) { $1 } }
         heartbeat.shards = ShardUpdate.group(
@@ -163,7 +175,9 @@ final class ModelServer {
     }
 
     private func addSpace(of disk: ModelDisk, to heartbeat: inout Heartbeat) {
-        let (type, number, space) = (disk.hardware.type, UInt32(disk.number), disk.space)
+        let type = disk.hardware.type
+        let number = UInt32(disk.number)
+        let space = disk.space
         let slots = disk.takenSlots + disk.freeSlots
         heartbeat.maxVolumes[type, default: 0] += slots
         heartbeat.directorySlots[number] = DirectorySlots(diskType: type, maxVolumes: slots)
@@ -180,13 +194,20 @@ final class ModelServer {
         let volume = replica.volume
         let garbage = replica.tombstones + (plant == .expiredFilesCount ? 0 : replica.expired)
         var info = volume.settings
-        (info.diskType, info.diskID) = (replica.disk.hardware.type, UInt32(replica.disk.number))
-        (info.size, info.fileCount, info.deleteCount) = (replica.size, replica.records, garbage)
+        info.diskType = replica.disk.hardware.type
+        info.diskID = UInt32(replica.disk.number)
+        info.size = replica.size
+        info.fileCount = replica.records
+        info.deleteCount = garbage
         info.deletedByteCount =
             garbage * volume.users.fileSize + replica.tombstones * ModelReplica.tombstoneBytes
         info.modifiedAtSecond = replica.records == 0 ? 0 : Int64(volume.lastWrite)
-        (info.replication, info.compactRevision) = (replica.replication, replica.revision)
-        if replica.disk.isLow { (info.readOnlyReason, info.readOnlyCanDelete) = ("full", true) }
+        info.replication = replica.replication
+        info.compactRevision = replica.revision
+        if replica.disk.isLow {
+            info.readOnlyReason = "full"
+            info.readOnlyCanDelete = true
+        }
         return info
     }
 

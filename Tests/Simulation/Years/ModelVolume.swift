@@ -22,7 +22,8 @@ final class ModelVolume {
     private(set) var peakSize: UInt64 = 0
 
     init(_ settings: VolumeInfo, _ users: Scenario.Users) {
-        (self.settings, self.users) = (settings, users)
+        self.settings = settings
+        self.users = users
     }
 
     var id: VolumeID { settings.id }
@@ -40,7 +41,9 @@ final class ModelVolume {
         } else {
             cohorts.append(Cohort(time: now, files: files))
         }
-        (liveFiles, firstWrite, lastWrite) = (liveFiles + files, firstWrite ?? now, now)
+        liveFiles += files
+        firstWrite = firstWrite ?? now
+        lastWrite = now
         for replica in replicas { replica.change { $0.records += files } }
         peakSize = max(peakSize, size)
     }
@@ -73,7 +76,10 @@ final class ModelVolume {
 
     /// Notes that a replica was rewritten; a volume that is then empty begins anew.
     func noteRewrite() {
-        if replicas.allSatisfy({ $0.records == 0 }) { (firstWrite, peakSize) = (nil, 0) }
+        if replicas.allSatisfy({ $0.records == 0 }) {
+            firstWrite = nil
+            peakSize = 0
+        }
     }
 
     private func end(_ files: UInt64, hasExpired: Bool) {
@@ -100,9 +106,12 @@ final class ModelReplica {
     var formerSize: UInt64 = 0
 
     init(of volume: ModelVolume, on disk: ModelDisk, openID: OpenID) {
-        (self.volume, self.disk, replication) = (volume, disk, volume.settings.replication)
+        self.volume = volume
+        self.disk = disk
+        replication = volume.settings.replication
         status = ReplicaStatus(openID: openID)
-        (status.hasFingerprints, status.wasActive) = (true, true)
+        status.hasFingerprints = true
+        status.wasActive = true
     }
 
     var isThin: Bool { status.base != nil }
@@ -123,8 +132,11 @@ final class ModelReplica {
     func rewrite(onto base: Encoding?) {
         change { _ in
             formerSize = volume.liveFiles == 0 ? 0 : max(formerSize, size)
-            (records, tombstones, expired) = (volume.liveFiles, 0, 0)
-            (status.base, revision) = (base, revision &+ 1)
+            records = volume.liveFiles
+            tombstones = 0
+            expired = 0
+            status.base = base
+            revision &+= 1
         }
         volume.noteRewrite()
     }

@@ -81,7 +81,9 @@ struct Scenario {
         }
         guard self.duration >= 365 * day else { return }
         var slow = drawUsers("slow", load: 0, &random)
-        (slow.filesPerSecond, slow.burstChance, slow.rule.quotaBytes) = (1 / Double(day), 0, nil)
+        slow.filesPerSecond = 1 / Double(day)
+        slow.burstChance = 0
+        slow.rule.quotaBytes = nil
         users.append(slow)
     }
 
@@ -115,9 +117,8 @@ struct Scenario {
     }
 
     private static func drawServers(_ random: inout SeededGenerator) -> [[Disk]] {
-        let (size, hasSSD) = (
-            draw(100 * gibibyte...400 * gibibyte, &random), Bool.random(using: &random)
-        )
+        let size = draw(100 * gibibyte...400 * gibibyte, &random)
+        let hasSSD = Bool.random(using: &random)
         let ssdSize = draw(30 * gibibyte...150 * gibibyte, &random)
         let policy = Int.random(in: 0..<12, using: &random)
         func slots(_ size: UInt64) -> Slots {
@@ -152,12 +153,13 @@ struct Scenario {
         // An age spans enough steps for the window of a volume to show.
         let age = max(20 * stepSeconds, wanted / UInt64.random(in: 2...3, using: &random))
         if capacity(of: "ssd") > 0, Int.random(in: 0..<4, using: &random) > 0 {
-            (rule.diskType, rule.moveAfterSeconds, rule.moveTo) = ("ssd", age, "")
+            rule.diskType = "ssd"
+            rule.moveAfterSeconds = age
+            rule.moveTo = ""
         }
         if Int.random(in: 0..<3, using: &random) == 0 {
-            (rule.encodeAfter, rule.shards) = (
-                .seconds(age + age / 4), ShardRatio(data: 4, parity: 2)
-            )
+            rule.encodeAfter = .seconds(age + age / 4)
+            rule.shards = ShardRatio(data: 4, parity: 2)
         }
         if end != .never, Int.random(in: 0..<3, using: &random) == 0 {
             rule.quotaBytes = UInt64(files * Double(fileSize) * 1.25) + 1

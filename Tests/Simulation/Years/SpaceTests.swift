@@ -28,7 +28,8 @@ import Testing
             replication: UInt8 = 0, ttlDays: UInt64 = 0,
             rule fields: KeyValuePairs<CollectionRule.Field, String> = [:]
         ) throws {
-            var (random, rule) = (SeededGenerator(seed: 1), CollectionRule(name: "c"))
+            var random = SeededGenerator(seed: 1)
+            var rule = CollectionRule(name: "c")
             for (field, text) in fields { try rule.set(field, to: text) }
             users = Scenario.Users(
                 name: "c", replication: ReplicaPlacement(stored: replication),

@@ -129,7 +129,8 @@ final class Years {
     private func upload(_ count: UInt64, for users: Scenario.Users, otherwise: Violation.Invariant)
         throws(Violation) -> Bool
     {
-        var (left, mayBalance) = (count, true)
+        var left = count
+        var mayBalance = true
         while left > 0 {
             let batch = min(left, max(1, 4 * gibibyte / users.fileSize))
             switch cluster.assign(batch, for: users) {
@@ -168,7 +169,8 @@ final class Years {
     /// Returns how many files a volume takes before the leader learns that it or a disk is full.
     private func filesUntilHeartbeat(in volume: ModelVolume) -> UInt64 {
         let bytes = volume.replicas.map { replica in
-            let (space, hardware) = (replica.disk.space, replica.disk.hardware)
+            let space = replica.disk.space
+            let hardware = replica.disk.hardware
             let limit = min(
                 Scenario.volumeSizeLimit, VacuumReserve.volumeSize(onDiskOf: hardware.size))
             // A byte can count twice, because the reserve grows with the largest volume.

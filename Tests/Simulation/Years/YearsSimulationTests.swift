@@ -36,9 +36,10 @@ import Testing
                 let violation = years.violation()
                 if let violation { print("seed \(seed): \(violation)") }
                 fflush(nil)
-                let (events, figures, lackedSlots, lackedBalance) = (
-                    years.cluster.events, years.figures, years.lackedSlots, years.lackedBalance
-                )
+                let events = years.cluster.events
+                let figures = years.figures
+                let lackedSlots = years.lackedSlots
+                let lackedBalance = years.lackedBalance
                 state.withLock {
                     $0.outcome.failures[seed] = violation
                     $0.outcome.seeds += 1

@@ -38,8 +38,10 @@ final class MemoryBases: Sendable {
         state.withLock { state in
             var encoding = Encoding(
                 id: UInt64(state.bases.count + 1), ratio: .standard, startedAt: startedAt)
-            (encoding.baseSize, encoding.blockSize) = (UInt64(bytes.count), 256)
-            (encoding.pageSize, encoding.checksums) = (64, Array(1...14))
+            encoding.baseSize = UInt64(bytes.count)
+            encoding.blockSize = 256
+            encoding.pageSize = 64
+            encoding.checksums = Array(1...14)
             state.bases.append((encoding, bytes))
             return encoding
         }

@@ -59,7 +59,8 @@ extension MeetingPlace {
 
     /// Looks up the names in a node's `-peers`, and asks who answers behind them.
     private func discover(_ node: Node) {
-        let (boot, now) = (node.boot, time(of: node))
+        let boot = node.boot
+        let now = time(of: node)
         for entry in node.bootstrap?.takeDueLookups(now: now) ?? [] {
             let hosts = lookUp(entry)
             after(random(1...200)) { [self] in
@@ -117,8 +118,10 @@ extension MeetingPlace {
         guard link.isOpen else { return }
         link.isOpen = false
         links.removeAll { $0 === link }
-        let (from, to) = (link.from, link.to)
-        let (fromBoot, toBoot) = (from.boot, to.boot)
+        let from = link.from
+        let to = link.to
+        let fromBoot = from.boot
+        let toBoot = to.boot
         after(random(1...5)) { [self] in
             if from.boot == fromBoot {
                 from.bootstrap?.unreachable(

@@ -1,4 +1,4 @@
-internal import Digests
+import Digests
 
 /// Digests for comparing content.
 public enum Digest {

@@ -18,7 +18,9 @@ public struct ExitTestInput: Codable, Sendable {
 
     /// Creates an input from the values that the child needs.
     public init(path: String, seed: UInt64 = 0, round: Int = 0) {
-        (self.path, self.seed, self.round) = (path, seed, round)
+        self.path = path
+        self.seed = seed
+        self.round = round
     }
 
     /// Offers the input to the exit test that `body` runs, and throws if the child did not take it.

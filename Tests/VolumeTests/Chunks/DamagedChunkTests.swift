@@ -7,7 +7,8 @@ import Testing
 @Suite struct DamagedChunkTests {
     @Test func aDamagedLaterChunkGives500UnlessItIsNotAskedFor() async throws {
         try await ServiceFixture.run { server async throws in
-            let (path, size) = ("/3,01637037d6", 600_000)
+            let path = "/3,01637037d6"
+            let size = 600_000
             let chunk = [UInt8](repeating: 0x61, count: size)
             // the second chunk is the first record of the volume
             for id in ["/3,0300000003", "/3,0200000002"] {

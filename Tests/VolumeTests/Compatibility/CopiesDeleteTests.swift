@@ -98,10 +98,10 @@ struct CopiesDeleteTests {
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             let low = cluster[0].service.url < cluster[1].service.url ? 0 : 1
-            let (winner, id) = (cluster[low], try FileID("3,01637037d6"))
-            let (own, other) = (
-                winner.service.compatibility.hintLog, cluster[1 - low].service.compatibility.hintLog
-            )
+            let winner = cluster[low]
+            let id = try FileID("3,01637037d6")
+            let own = winner.service.compatibility.hintLog
+            let other = cluster[1 - low].service.compatibility.hintLog
             let copy = try cluster.volume(1 - low)
             #expect(other.follow(id, .max / 2) == .started)
             async let status = winner.post("/\(id)", [1]).status

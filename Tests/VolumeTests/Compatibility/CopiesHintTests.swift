@@ -47,7 +47,8 @@ struct CopiesHintTests {
                 try cluster[$0].service.store.volume(3)?.read(id.key, cookie: id.cookie)?
                     .appendedAtNanoseconds
             }
-            let (first, copied) = (try #require(times[0]), try #require(times[1]))
+            let first = try #require(times[0])
+            let copied = try #require(times[1])
             #expect((first..<first + 1_000_000).contains(copied))
         }
     }

@@ -98,7 +98,8 @@ struct FailingReplicaTests {
         try await CopiesFixture.run(3) { cluster in
             try await cluster.makeVolume(3, on: [0, 1, 2])
             cluster.master.set(3, [0, 1].map { cluster[$0].service.url })
-            let (kept, gone) = ("3,01637037d6", "3,02637037d6")
+            let kept = "3,01637037d6"
+            let gone = "3,02637037d6"
             for id in [kept, gone] {
                 #expect(try await cluster[2].post("/\(id)", [1]).status == 201)
             }

@@ -8,7 +8,8 @@ import Testing
         try await ServiceFixture.run { server in
             let check = RemovedDataFiles(in: 0, of: server.service)
             for _ in 0..<3 { #expect(check.run().isEmpty) }
-            let (path, moved) = (server.directory, server.directory + ".old")
+            let path = server.directory
+            let moved = server.directory + ".old"
             unsafe rename(path, moved)
             #expect(check.run().count == 1)
             unsafe rename(moved, path)

@@ -43,7 +43,8 @@ struct EpochWriteTests {
             ]
             var ids: [String] = []
             for (number, upload) in uploads.enumerated() {
-                let (raw, form) = ("3,1\(number)637037d6", "3,2\(number)637037d6")
+                let raw = "3,1\(number)637037d6"
+                let form = "3,2\(number)637037d6"
                 let put = try await cluster[0].send(
                     "PUT", "/\(raw)\(upload.query)", upload.headers, body: upload.body)
                 let post = try await cluster[1].post(
@@ -146,7 +147,8 @@ struct EpochWriteTests {
             async let pending = server.send("DELETE", Self.path)
             try await cluster.until { try cluster.status(0).phase == .suspended }
             try await cluster.standBy(0, 1, isMember: true, witnesses: [], reason: "one is down")
-            let (delete, put) = (try await pending, try await server.post("/3,02637037d6", [1]))
+            let delete = try await pending
+            let put = try await server.post("/3,02637037d6", [1])
             #expect(delete.status == 500 && delete.text.contains("Deletion Failed: "))
             #expect(put.status == 500)
             #expect(put.text.contains("failed to write to replicas for volume 3: one is down"))

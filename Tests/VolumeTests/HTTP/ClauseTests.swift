@@ -31,7 +31,9 @@ struct Clause: Sendable, CustomStringConvertible {
                 ? cells[cell].components(separatedBy: " & ") : []
         }
         try #require(cells.count > 4, "\(row)")
-        (section, rule, file) = (cells[0], cells[1], cells[2])
+        section = cells[0]
+        rule = cells[1]
+        file = cells[2]
         request = lines(3)
         status = try #require(Int(cells[4]), "\(row)")
         response = lines(5)

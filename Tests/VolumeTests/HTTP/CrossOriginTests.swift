@@ -11,7 +11,8 @@ import Testing
         try await CopiesFixture.run(2) { cluster in
             try await cluster.makeVolume(3, on: [0], replication: 0)
             for server in [cluster[0], cluster[1]] {
-                let (path, origin) = (Self.path, Self.origin)
+                let path = Self.path
+                let origin = Self.origin
                 let responses = [
                     try await server.send(
                         "PUT", path, [origin, ("Content-Type", "a/b")], body: [1, 2]),

@@ -51,7 +51,8 @@ struct FastPathDifferentialTests {
             if replicas > 1 { try await cluster.activate([0, 1], 1) }
             var accepted = 0
             for key in 100..<180 {
-                let (id, upload) = ("3,\(key)637037d6", Upload(&noise))
+                let id = "3,\(key)637037d6"
+                let upload = Upload(&noise)
                 var outcomes: [[String]] = []
                 for query in ["", "?general"] {
                     let write = try await cluster[0].send(

@@ -15,8 +15,10 @@ import Testing
 @Suite(.timeLimit(.minutes(2))) struct ReportedVolumesTests {
     /// Keeps the sweep and all other background work from announcing changes.
     private func withoutSweep(_ configuration: inout VolumeConfiguration) {
-        (configuration.heartbeatSeconds, configuration.scrubPeriodSeconds) = (100_000, 0)
-        (configuration.hintReplaySeconds, configuration.store.checkpointSeconds) = (1e5, 100_000)
+        configuration.heartbeatSeconds = 100_000
+        configuration.scrubPeriodSeconds = 0
+        configuration.hintReplaySeconds = 1e5
+        configuration.store.checkpointSeconds = 100_000
     }
 
     /// Returns a value whose first update visits every volume.
@@ -27,8 +29,10 @@ import Testing
 
     private func change(_ id: VolumeID, _ server: ServiceFixture, _ random: inout Seed) async throws
     {
-        let (store, host) = (server.service.store, server.service.replicas)
-        let (flag, hints) = (Bool.random(using: &random), server.service.compatibility.hintLog)
+        let store = server.service.store
+        let host = server.service.replicas
+        let flag = Bool.random(using: &random)
+        let hints = server.service.compatibility.hintLog
         guard let volume = store.volume(id), let status = host.status(of: volume) else {
             guard store.presence(of: id) == nil else { return try store.mount(id) }
             let ttl = flag ? TimeToLive(minutes: 1) : TimeToLive.none
@@ -87,7 +91,9 @@ import Testing
             var random = Seed("reported volumes")
             let service = server.service
             service.replicas.follow(.catalog(authority: 5))
-            var (kept, now, successes) = (fresh(service), WallClock.seconds, 0)
+            var kept = fresh(service)
+            var now = WallClock.seconds
+            var successes = 0
             for step in 0..<600 {
                 if step % 100 >= 95 {
                     disk.setFree(step % 100 == 99 ? 1 << 39 : UInt64(step) << 20)
@@ -116,7 +122,8 @@ import Testing
     @Test func onlyChangedVolumesAreVisited() async throws {
         try await ServiceFixture.run(withoutSweep) { server async throws in
             try await VolumePeer(service: server.service).allocateVolume(AllocateVolume(id: 4))
-            var (kept, now) = (fresh(server.service), WallClock.seconds)
+            var kept = fresh(server.service)
+            var now = WallClock.seconds
             for _ in 0..<2 { kept.update(now: TrustedTime(seconds: now)) }
             now += 5
             let idle = kept.update(now: TrustedTime(seconds: now))

@@ -18,9 +18,8 @@ struct BatchDeleteRPCTests {
             let id = try FileID("3,01637037d6")
             #expect(try await cluster[0].post("/\(id)", [1]).status == 201)
             let service = try #require(cluster.servers.map(\.service).min { $0.url < $1.url })
-            let (hintLog, volume) = (
-                service.compatibility.hintLog, try #require(service.store.volume(3))
-            )
+            let hintLog = service.compatibility.hintLog
+            let volume = try #require(service.store.volume(3))
             let slot = try #require(hintLog.beginReplay(Hint(id)))
             async let results = Self.delete(["\(id)"], on: service)
             try await cluster.until { service.replicas.admittedChanges(of: volume) == 1 }
@@ -46,7 +45,11 @@ struct BatchDeleteRPCTests {
             }
             for id in ids { #expect(try (cluster.stored(0, id) ?? cluster.stored(1, id)) == nil) }
             _ = try await VolumeRPCService(service: services[1]).writeNeedleBlob(
-                request: .with { ($0.volumeID, $0.needleID, $0.needleBlob) = (3, 16, blob) },
+                request: .with {
+                    $0.volumeID = 3
+                    $0.needleID = 16
+                    $0.needleBlob = blob
+                },
                 context: ServerContext(address: "", port: 0))
             for index in [0, 1] {
                 #expect(try cluster.stored(index, ids[0]) == stored)

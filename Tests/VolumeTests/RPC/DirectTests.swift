@@ -90,7 +90,8 @@ import WireMessages
     func expiry() async throws {
         try await ServiceFixture.run(ttl: TimeToLive(parsing: "1m")) { server async throws in
             #expect(try await server.post("/3,01637037d6", [65]).status == 201)
-            let (service, later) = (server.service, WallClock.seconds + 100)
+            let service = server.service
+            let later = WallClock.seconds + 100
             let hidden = service.makeReport(now: TrustedTime(seconds: later))
             #expect(hidden.absences == [3: .expired] && hidden.statuses.isEmpty)
             await service.expiredVolumes.deleteDue(now: TrustedTime(seconds: later))
@@ -109,7 +110,11 @@ import WireMessages
             try await remote.call { client in
                 _ = try await client.unary(Pb.volumeMarkReadonly, .with { $0.volumeID = 3 })
                 _ = try await client.unary(
-                    Pb.volumeConfigure, .with { ($0.volumeID, $0.replication) = (3, "001") })
+                    Pb.volumeConfigure,
+                    .with {
+                        $0.volumeID = 3
+                        $0.replication = "001"
+                    })
             }
             let report = try await master.report { $0.statuses[3]?.configured != nil }
             #expect(report.statuses[3]?.configured?.description == "001")

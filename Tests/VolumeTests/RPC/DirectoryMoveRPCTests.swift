@@ -22,7 +22,8 @@ import Testing
     @discardableResult
     private func move(_ fixture: ShardFixture, epoch: Epoch = 1) async throws -> ReplicaStatus {
         let cluster = fixture.cluster
-        let (ids, from) = (cluster[0].service.store.directoryIDs, try cluster.volume(0).directory)
+        let ids = cluster[0].service.store.directoryIDs
+        let from = try cluster.volume(0).directory
         let directive = Directive(
             volume: 3, openID: try cluster.status(0).openID, epoch: epoch,
             action: .moveToDirectory(DirectoryID(ids[1 - from])))

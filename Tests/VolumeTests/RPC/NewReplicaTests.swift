@@ -52,7 +52,9 @@ struct NewReplicaTests {
 
     @Test("What changed before all knew of a new copy reaches it")
     func reaches() async throws {
-        let (deleted, changed, late) = ("3,01637037d6", "3,02637037d6", "3,03637037d6")
+        let deleted = "3,01637037d6"
+        let changed = "3,02637037d6"
+        let late = "3,03637037d6"
         try await CopiesFixture.run(3) { cluster in
             try await cluster.makeVolume(3, on: [0, 1])
             for id in [deleted, changed, late] {

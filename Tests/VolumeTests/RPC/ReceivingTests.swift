@@ -49,7 +49,8 @@ import WireMessages
     @Test("A volume arrives in three files and serves once it is mounted")
     func volumes() async throws {
         try await VolumeRPCTests.run { remote in
-            let (fixture, store) = (remote.fixture, remote.fixture.service.store)
+            let fixture = remote.fixture
+            let store = remote.fixture.service.store
             let data = (0..<1000).map { UInt8(truncatingIfNeeded: $0) }
             for (file, data) in [("01", data), ("02", []), ("03", [3])] {
                 #expect(try await fixture.post("/3,\(file)00000007", data).status == 201)
@@ -90,7 +91,8 @@ import WireMessages
     @Test("What came in part is no volume, not after a start either, and can be deleted")
     func parts() async throws {
         try await VolumeRPCTests.run { remote in
-            let (fixture, store) = (remote.fixture, remote.fixture.service.store)
+            let fixture = remote.fixture
+            let store = remote.fixture.service.store
             let data = try await content(".dat", of: remote)
             let short = try await receive(9, ".dat", data, of: data.count + 1, at: remote)
             #expect(short.error.contains("expected \(data.count + 1) bytes, found \(data.count)"))

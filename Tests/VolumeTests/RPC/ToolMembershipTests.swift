@@ -35,7 +35,11 @@ import WireMessages
     private func delete(_ remote: Remote, onlyEmpty: Bool = false) async -> RPCError? {
         await remote.status {
             try await $0.unary(
-                Pb.volumeDelete, .with { ($0.volumeID, $0.onlyEmpty) = (3, onlyEmpty) })
+                Pb.volumeDelete,
+                .with {
+                    $0.volumeID = 3
+                    $0.onlyEmpty = onlyEmpty
+                })
         }
     }
 
@@ -43,7 +47,10 @@ import WireMessages
         await target.status {
             try await $0.unary(
                 Pb.volumeTailReceiver,
-                .with { ($0.volumeID, $0.sourceVolumeServer) = (3, source.address.long) })
+                .with {
+                    $0.volumeID = 3
+                    $0.sourceVolumeServer = source.address.long
+                })
         }
     }
 
@@ -51,7 +58,9 @@ import WireMessages
     func joining() async throws {
         try await run { source, target, master in
             let request = VolumeServerPb_VolumeCopyRequest.with {
-                ($0.volumeID, $0.sourceDataNode, $0.isJoining) = (3, source.address.long, true)
+                $0.volumeID = 3
+                $0.sourceDataNode = source.address.long
+                $0.isJoining = true
             }
             try await target.call {
                 try await $0.serverStreaming(Pb.volumeCopy, request) { for try await _ in $0 {} }

@@ -29,7 +29,9 @@ struct VolumeCopyRoundsTests {
         var ranges: [Range<UInt64>] { state.withLock { $0.ranges } }
 
         init(_ data: [UInt8], _ lengths: [UInt64], isSeaweedFS: Bool) {
-            (self.data, self.lengths, self.isSeaweedFS) = (data, lengths, isSeaweedFS)
+            self.data = data
+            self.lengths = lengths
+            self.isSeaweedFS = isSeaweedFS
         }
 
         func register(in routes: inout RPCRoutes) {

@@ -11,7 +11,10 @@ import Testing
     private func withDeletedFile(
         _ readers: DeletedFileReaders, _ body: (ServiceFixture) async throws -> Void
     ) async throws {
-        try await ServiceFixture.run({ ($0.publicPort, $0.deletedFileReaders) = (0, readers) }) {
+        try await ServiceFixture.run({
+            $0.publicPort = 0
+            $0.deletedFileReaders = readers
+        }) {
             server async throws in
             #expect(try await server.post(file, [65]).status == 201)
             #expect(try await server.post("/3,02637037d6", [66]).status == 201)

@@ -82,8 +82,11 @@ import WireMessages
         try await run { server, client in
             func read(offset: Int64, time: Int64 = 0) async throws -> [Int] {
                 let request = VolumeServerPb_VolumeEcShardReadRequest.with {
-                    ($0.volumeID, $0.fileKey, $0.encodeTsNs) = (1, 1, time)
-                    ($0.offset, $0.size) = (offset, .max)
+                    $0.volumeID = 1
+                    $0.fileKey = 1
+                    $0.encodeTsNs = time
+                    $0.offset = offset
+                    $0.size = .max
                 }
                 return try await client.serverStreaming(Methods.volumeEcShardRead, request) {
                     try await $0.reduce(into: []) { $0.append($1.isDeleted ? -1 : $1.data.count) }
@@ -98,7 +101,11 @@ import WireMessages
                 await refusal { try await read(offset: 0, time: 5) }.contains(
                     "different encode run"))
             _ = try await client.unary(
-                Methods.volumeEcBlobDelete, .with { ($0.volumeID, $0.fileKey) = (1, 1) })
+                Methods.volumeEcBlobDelete,
+                .with {
+                    $0.volumeID = 1
+                    $0.fileKey = 1
+                })
             #expect(try await read(offset: 0) == [-1])
 
             let ids = ["1,01637037d6", "1,02637037d6", "1,0300000001", "1,08637037d6"]

@@ -314,7 +314,8 @@ import ReplicaControl
     }
 
     @Test func aWaiterThatGivesUpLetsSmallerOnesStart() async {
-        let (budget, loop) = (MemoryBudget(bytes: 100), Loops.shared.next())
+        let budget = MemoryBudget(bytes: 100)
+        let loop = Loops.shared.next()
         #expect(budget.take(80))
         let isGranted = await withCheckedContinuation { continuation in
             loop.execute {

@@ -19,7 +19,8 @@ import WireMessages
     func lifeCycle() async throws {
         try await ShardFixture.run { fixture in
             try await fixture.put(file, bytes: 20_000)
-            let (cluster, encoding) = (fixture.cluster, try await fixture.writeShards())
+            let cluster = fixture.cluster
+            let encoding = try await fixture.writeShards()
             let shard = try #require(cluster[1].service.makeReport().shards.all.first)
             #expect(shard.checksum == encoding.checksums[0])
             let status = try await cluster[1].send("GET", "/status").text
@@ -85,7 +86,8 @@ import WireMessages
     func batches() async throws {
         try await ShardFixture.run { fixture in
             try await fixture.put(file, bytes: 20_000)
-            let (encoding, server) = (try await fixture.writeShards(), fixture.peer(1).address)
+            let encoding = try await fixture.writeShards()
+            let server = fixture.peer(1).address
             let batches = ShardReadBatch.grouping(
                 [(1, 1), (0, 2), (0, 62)].map {
                     ShardFetch(
@@ -101,7 +103,8 @@ import WireMessages
                 response.pages.map(\.count) == [0, 8200] && response.failures.map(\.index) == [0])
             request.runs[0].pageCount = 63
             #expect(throws: RPCError.self) { try request.reads() }
-            (request.runs[0].pageCount, request.runs[0].firstPage) = (1, .max)
+            request.runs[0].pageCount = 1
+            request.runs[0].firstPage = .max
             #expect(throws: RPCError.self) { try request.reads() }
         }
     }
@@ -130,7 +133,9 @@ import WireMessages
     @Test("A caller that is not admitted reads no pages, not even on the fast path")
     func permission() async throws {
         var encoding = Encoding(id: 7, ratio: .standard, startedAt: 1)
-        (encoding.baseSize, encoding.blockSize, encoding.pageSize) = (8, 4096, 4096)
+        encoding.baseSize = 8
+        encoding.blockSize = 4096
+        encoding.pageSize = 4096
         encoding.checksums = Array(repeating: 0, count: 14)
         let request = VolumeServerPb_ReadShardsRequest.with { $0.encoding = encoding.bytes }
         try await VolumeRPCTests.run(whiteList: ["192.0.2.1"]) { remote in
@@ -141,10 +146,13 @@ import WireMessages
 
     @Test("Ten shards of 10+4 take one slot, and eleven take two")
     func slots() {
-        var (slots, table) = (ShardSlots(), ShardTable())
+        var slots = ShardSlots()
+        var table = ShardTable()
         for number in 0...10 {
             var shard = ShardStatus(ShardID(volume: 3, encoding: 7, number: number))
-            (shard.ratio, shard.diskID, shard.size) = (.standard, 1, 100)
+            shard.ratio = .standard
+            shard.diskID = 1
+            shard.size = 100
             table[shard.id] = shard
             let usage = slots.update(to: table)
             #expect(usage.mapValues(\.slots) == [1: number < 10 ? 1 : 2])

@@ -74,7 +74,10 @@ import WireMessages
             let error = await #expect(throws: PeerError.self) {
                 try await fixture.channels.call(
                     fixture.peer(0).address, timeout: .seconds(60), Pb.volumeNeedleStatus,
-                    .with { ($0.volumeID, $0.needleID) = (3, 1) })
+                    .with {
+                        $0.volumeID = 3
+                        $0.needleID = 1
+                    })
             }
             #expect(error?.kind == .unreachable)
             #expect(try await server.send("DELETE", "/\(large)").status == 202)
@@ -117,7 +120,9 @@ import WireMessages
             #expect(try cluster.status(1).base == encoding)
             try await fixture.channels.stream(fixture.peer(2).address) { client in
                 let request = VolumeServerPb_VolumeCopyRequest.with {
-                    ($0.volumeID, $0.sourceDataNode, $0.isMoving) = (3, source.long, true)
+                    $0.volumeID = 3
+                    $0.sourceDataNode = source.long
+                    $0.isMoving = true
                 }
                 try await client.serverStreaming(Pb.volumeCopy, request) {
                     for try await _ in $0 {}
@@ -136,7 +141,10 @@ import WireMessages
     @Test("A shard on a disk that hangs is read around")
     func hangingDisk() async throws {
         let disk = StallingDisk()
-        try await ShardFixture.run({ ($0.store.disk, $0.stallTimeout) = (disk, .seconds(600)) }) {
+        try await ShardFixture.run({
+            $0.store.disk = disk
+            $0.stallTimeout = .seconds(600)
+        }) {
             fixture in
             let content = try await fixture.put(small, bytes: 50_000)
             try await fixture.encode(to: [0, 1, 2])

@@ -61,7 +61,10 @@ private final class StallingFile: DiskFile {
     private let inner: any DiskFile
     private let disk: StallingDisk
 
-    init(_ inner: any DiskFile, _ disk: StallingDisk) { (self.inner, self.disk) = (inner, disk) }
+    init(_ inner: any DiskFile, _ disk: StallingDisk) {
+        self.inner = inner
+        self.disk = disk
+    }
 
     var path: String { inner.path }
 

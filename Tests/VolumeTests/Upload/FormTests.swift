@@ -12,7 +12,9 @@ import Testing
 
     /// Reads a form in pieces of `step` bytes, and returns its file.
     private func file(in text: String, step: Int) throws(MultipartError) -> String {
-        var (form, data, body) = (FormReader(boundary: "b"), "", ByteBuffer(string: text))
+        var form = FormReader(boundary: "b")
+        var data = ""
+        var body = ByteBuffer(string: text)
         while body.readableBytes > 0 {
             form.feed(body.readSlice(length: min(step, body.readableBytes)) ?? ByteBuffer())
             while let event = try form.next() {

@@ -57,7 +57,8 @@ import Testing
     @Test("a slow upload is stored like a fast one", arguments: [true, false], [50_000, 900_000])
     func slowAndFast(isSpooled: Bool, size: Int) async throws {
         try await run(isSpooled: isSpooled) { server async throws in
-            let (budget, text) = (server.service.budget, noise(size).map { 0x61 + $0 % 4 })
+            let budget = server.service.budget
+            let text = noise(size).map { 0x61 + $0 % 4 }
             let before = budget.used
             let head =
                 "PUT /3,01637037d6 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"

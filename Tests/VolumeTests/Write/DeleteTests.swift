@@ -92,7 +92,8 @@ import Testing
     @Test func aConditionalDeleteThatLosesToAnUploadKeepsTheChunks() async throws {
         try await ServiceFixture.run { server async throws in
             for round in 10..<30 {
-                let (chunk, file) = ("3,\(round)01637037d6", "/3,\(round)02637037d6")
+                let chunk = "3,\(round)01637037d6"
+                let file = "/3,\(round)02637037d6"
                 let list = #"{"size":1,"chunks":[{"fid":"\#(chunk)","offset":0,"size":1}]}"#
                 _ = try await server.post("/" + chunk, [65])
                 _ = try await server.post(file + "?cm=true", Array(list.utf8))

@@ -33,8 +33,10 @@ struct JobRoutes {
     private func operate(
         _ route: Route, _ parameters: Parameters, isWriting: Bool
     ) async throws(Refusal) -> Reply {
-        let (pretty, path) = (parameters.isPretty, parameters["directory"])
-        let (moves, restores) = (MoveRoutes(core: core), RestoreRoutes(core: core))
+        let pretty = parameters.isPretty
+        let path = parameters["directory"]
+        let moves = MoveRoutes(core: core)
+        let restores = RestoreRoutes(core: core)
         switch route {
         case .job where try parameters.flag("dryRun"):
             // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
@@ -96,7 +98,8 @@ struct JobRoutes {
 
     /// Answers a dry run with the job that would start now, or with its refusal.
     private func plan(_ parameters: Parameters) throws(Refusal) -> Reply {
-        let (view, pretty) = (try core.requireWarmLeader(), parameters.isPretty)
+        let view = try core.requireWarmLeader()
+        let pretty = parameters.isPretty
         guard parameters["kind"] != "forgetServer" else {
             let node = try parameters.node()
             _ = try withExecutor { executor throws(Obstacle) in
@@ -104,7 +107,8 @@ struct JobRoutes {
             }
             return .json(pretty: pretty) { $0.object { _ in } }
         }
-        let (id, query) = (try parameters.volumeID(), try view.query(parameters))
+        let id = try parameters.volumeID()
+        let query = try view.query(parameters)
         let job = try withExecutor { executor throws(Obstacle) in
             try executor.preview(query, for: id)
         }

@@ -9,9 +9,8 @@ struct MoveRoutes {
     let core: MasterCore
 
     func move(_ parameters: Parameters) throws(Refusal) -> MoveReport {
-        let (id, request) = (
-            try parameters.volumeID(), try core.requireWarmLeader().move(parameters)
-        )
+        let id = try parameters.volumeID()
+        let request = try core.requireWarmLeader().move(parameters)
         let job: Job
         do throws(Refusal) {
             job = try JobRoutes(core: core).submit(request, for: id)
@@ -39,7 +38,8 @@ struct MoveRoutes {
     }
 
     func drains(_ parameters: Parameters) throws(Refusal) -> [DrainReport] {
-        let (node, directory) = (parameters["node"], parameters["directory"])
+        let node = parameters["node"]
+        let directory = parameters["directory"]
         return core.drainReports(try core.requireLeader()).filter {
             node.isEmpty || $0.drain.isNamed(node, directory.isEmpty ? $0.drain.path : directory)
         }

@@ -38,11 +38,13 @@ extension Advice {
     /// Describes where the volumes' missing replicas are, and lists the servers to restart.
     private func absences(_ volumes: [VolumeHealth]) -> (lines: [String], stopped: [String]) {
         let running = Set(view.topology.connectedServers.map(\.url))
-        var (places, stopped) = ([String: [VolumeID]](), Set<String>())
+        var places = [String: [VolumeID]]()
+        var stopped = Set<String>()
         var others: [(id: VolumeID, reason: String)] = []
         for volume in volumes {
             for member in volume.set.awaited {
-                let (id, url) = (volume.set.id, view.url(of: member))
+                let id = volume.set.id
+                let url = view.url(of: member)
                 let path = view.topology.catalog.directories[member.directory]?.path ?? ""
                 if member.server != nil {
                     others.append((id, "on \(url) \(member.absenceText ?? "")"))
@@ -139,7 +141,8 @@ extension Advice {
         guard !volumes.isEmpty else { return nil }
         let (lines, stopped) = absences(volumes)
         let reasons = volumes.map { volume in
-            let (set, urls) = (volume.set, volume.set.members.map(\.server.url))
+            let set = volume.set
+            let urls = volume.set.members.map(\.server.url)
             return (
                 set.id,
                 "\(urls.count) of \(max(set.wanted, set.row.members.count)) replicas connected: on "

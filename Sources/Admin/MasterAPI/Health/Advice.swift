@@ -21,8 +21,11 @@ struct Advice {
     var only: VolumeID?
 
     init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
-        (view, health, unconvertedVolumes) = (leader.view, leader.health, leader.unconvertedVolumes)
-        (self.master, self.blockers) = (master, blockers)
+        view = leader.view
+        health = leader.health
+        unconvertedVolumes = leader.unconvertedVolumes
+        self.master = master
+        self.blockers = blockers
     }
 
     func command(_ words: String) -> String { "`weed \(words) -master=\(master.shellWord)`" }

@@ -31,7 +31,8 @@ struct ClusterSummary {
         serversUp = up.count
         serversDown = topology.servers.count - up.count + disconnected.count
         freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
-        var (byCopies, bySetting) = ([Int: Int](), [LayoutKey: Int]())
+        var byCopies = [Int: Int]()
+        var bySetting = [LayoutKey: Int]()
         for layout in topology.shownLayouts {
             let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
             byCopies[key.replication.copies, default: 0] += layout.volumeCount
@@ -43,7 +44,8 @@ struct ClusterSummary {
         for id in topology.encodedVolumes.keys {
             guard let volume = topology.encodedVolumes[id], let entry = topology.volumes[id]
             else { continue }
-            let (members, own) = (volume.members, volume.protection)
+            let members = volume.members
+            let own = volume.protection
             byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
             guard let ratio = volume.ratio else {
                 tiered[members, default: 0] += 1

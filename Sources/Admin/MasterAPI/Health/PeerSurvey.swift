@@ -129,7 +129,8 @@ final class PeerSurvey: Sendable {
 
     /// Asks once per connection, because a server cannot change its version without reconnecting.
     private func ask(servers: [ServerLink]) {
-        let (current, now) = (Set(servers.map(\.connection)), ContinuousClock.now)
+        let current = Set(servers.map(\.connection))
+        let now = ContinuousClock.now
         let due = state.withLock { state -> [ServerLink] in
             guard !state.servers.isRunning else { return [] }
             let known = state.versions.servers.filter { current.contains($0.key) }
@@ -137,7 +138,8 @@ final class PeerSurvey: Sendable {
             let due = servers.filter {
                 known[$0.connection] == nil && retries[$0.connection] == nil
             }
-            (state.versions.servers, state.retries) = (known, retries)
+            state.versions.servers = known
+            state.retries = retries
             if !due.isEmpty { state.servers = .started }
             return due
         }

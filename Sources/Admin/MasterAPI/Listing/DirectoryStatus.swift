@@ -9,7 +9,8 @@ struct DirectoryStatus {
     let stream: JSONStream
 
     func write() async throws {
-        let (slots, layouts) = (topology.slots, topology.shownLayouts)
+        let slots = topology.slots
+        let layouts = topology.shownLayouts
         try await stream.object("Topology") {
             stream.json.field("Max", slots.max)
             stream.json.field("Free", slots.free)

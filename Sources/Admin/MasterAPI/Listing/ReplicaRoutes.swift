@@ -14,10 +14,13 @@ extension LeaderView {
         let first = try parameters.number("from", as: VolumeID.self) ?? 0
         let asked = try parameters.number("limit", as: Int.self) ?? .max
         let limit = min(max(asked, 1), LeaderView.pageLimit)
-        let (node, kinds) = (parameters["node"], try LeaderView.issues(parameters["issue"]))
+        let node = parameters["node"]
+        let kinds = try LeaderView.issues(parameters["issue"])
         let isEncoded = try parameters.flag("encoded")
         let showsObjects = try parameters.flag("objects")
-        var (scanned, written, next) = (0, 0, VolumeID?.none)
+        var scanned = 0
+        var written = 0
+        var next = VolumeID?.none
         stream.json.begin(.object)
         stream.json.key("volumes")
         stream.json.begin(.array)

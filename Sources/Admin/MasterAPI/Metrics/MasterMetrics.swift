@@ -130,7 +130,8 @@ package struct MasterMetrics: Sendable {
     }
 
     private static func write(_ leader: ClusterView.LeaderHealth, to text: inout MetricsText) {
-        let (health, now) = (leader.health, leader.view.conditions.now)
+        let health = leader.health
+        let now = leader.view.conditions.now
         let lacking: [VolumeIssue.Kind] = [
             .lost, .onlyStale, .underReplicated, .shardsLost, .shardsMissing, .objectsLost,
         ]

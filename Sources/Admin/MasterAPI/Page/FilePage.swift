@@ -49,7 +49,8 @@ enum FilePage {
         }
         var page = StatusPage.frame(core, about: CookieMask.text("File \(id)"), verdict: headline)
         // A refresh would make every replica read the file again.
-        (page.isFailure, page.refreshes) = (!isGood, false)
+        page.isFailure = !isGood
+        page.refreshes = false
         page.summary = StatusPage.navigation(core, VolumePage.link(id.volume, "Volume "))
         let holder = findings.first {
             if case .there = $0.status.file { $0.role == .member } else { false }
@@ -68,11 +69,13 @@ enum FilePage {
         _ id: FileID, on server: ServerNode, token: String?, _ client: HTTPClient,
         in page: inout Page
     ) async {
-        let (address, query) = (server.url, token.map { "jwt=\($0)" } ?? "")
+        let address = server.url
+        let query = token.map { "jwt=\($0)" } ?? ""
         let response = try? await client.send {
             var request = ClientRequest(
                 address: address, head: ClientRequest.head("HEAD", "/\(id)?\(query)", to: address))
-            (request.isHead, request.timeout) = (true, .seconds(5))
+            request.isHead = true
+            request.timeout = .seconds(5)
             return request
         }
         let details = response.flatMap { $0.status == 200 ? FileDetails($0.head) : nil }

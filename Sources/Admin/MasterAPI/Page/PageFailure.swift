@@ -8,13 +8,16 @@ struct PageFailure: Error {
     let explanation: String
 
     init(_ status: Int, _ title: String, _ explanation: String) {
-        (self.status, self.title, self.explanation) = (status, title, explanation)
+        self.status = status
+        self.title = title
+        self.explanation = explanation
     }
 
     func html(_ core: MasterCore) -> HTML {
         var page = StatusPage.frame(core, verdict: title)
         page.summary = "<p>\(explanation)</p>\(StatusPage.navigation(core))"
-        (page.isFailure, page.refreshes) = (true, false)
+        page.isFailure = true
+        page.refreshes = false
         return page.html
     }
 }

@@ -93,7 +93,10 @@ enum StatusPage {
         _ summary: ClusterSummary, _ volumes: [VolumeTableRow], _ topology: Topology,
         on page: inout Page
     ) {
-        var (files, bytes, garbage, single) = (0 as UInt64, 0 as UInt64, 0 as UInt64, 0)
+        var files = 0 as UInt64
+        var bytes = 0 as UInt64
+        var garbage = 0 as UInt64
+        var single = 0
         for volume in volumes {
             files &+= volume.files
             bytes &+= volume.size
@@ -158,7 +161,8 @@ enum StatusPage {
     private static func sections(
         _ view: LeaderView, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
     ) -> [Page.Section] {
-        let (topology, collections) = (view.topology, CollectionRow.rows(view, rows))
+        let topology = view.topology
+        let collections = CollectionRow.rows(view, rows)
         let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
         let layouts = topology.shownLayouts
         return [

@@ -46,8 +46,11 @@ struct DiskRow {
         let version = peers.servers[server.link.connection] ?? "unknown"
         return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
             var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
-            (row.publicURL, row.state, row.version) = (server.publicURL, server.state, version)
-            (row.type, row.freeSlots) = (DiskTypeName.shown(type), server.free(type))
+            row.publicURL = server.publicURL
+            row.state = server.state
+            row.version = version
+            row.type = DiskTypeName.shown(type)
+            row.freeSlots = server.free(type)
             row.space = server.diskSpace[type] ?? DiskSpace()
             row.garbage = garbage[type] ?? 0
             row.volumes = server.used[type] ?? 0

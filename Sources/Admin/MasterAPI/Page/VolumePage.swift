@@ -58,7 +58,8 @@ enum VolumePage {
             verdict: "Volume \(id) \(verdict(volume, isHealthy))")
         page.isFailure = !isHealthy
         page.summary = StatusPage.navigation(core)
-        let (set, row) = (volume.set, volume.set.row)
+        let set = volume.set
+        let row = volume.set.row
         page.facts = [
             ("Copies up", "\(set.members.count { !$0.server.isSilent }) of \(set.wanted)"),
             ("Collection", row.collection.isEmpty ? "(default)" : row.collection),

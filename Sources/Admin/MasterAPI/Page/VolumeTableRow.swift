@@ -14,8 +14,11 @@ struct VolumeTableRow {
     let copies: Int
 
     private init(_ info: VolumeInfo) {
-        (id, size, garbage) = (info.id, info.size, info.deletedByteCount)
-        (files, copies) = (info.files, info.replication.copies)
+        id = info.id
+        size = info.size
+        garbage = info.deletedByteCount
+        files = info.files
+        copies = info.replication.copies
     }
 
     /// Returns one row per volume, sorted by id.

@@ -29,7 +29,8 @@ struct RuleRoutes {
 
     /// Changes the fields that the request names, and reports the resulting rule.
     func change(_ parameters: Parameters) async throws(Refusal) -> RuleReport {
-        let (isForced, isDryRun) = (try parameters.flag("force"), try parameters.flag("dryRun"))
+        let isForced = try parameters.flag("force")
+        let isDryRun = try parameters.flag("dryRun")
         for _ in 0..<RuleRoutes.attempts {
             let view = try core.requireWarmLeader()
             var rules = view.topology.catalog.rules

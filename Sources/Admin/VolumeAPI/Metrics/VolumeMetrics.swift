@@ -45,7 +45,8 @@ package struct VolumeMetrics {
     }
 
     private func writeVolumes(to text: inout MetricsText, _ shards: ShardSummary) {
-        let (encoded, thinSizes) = (shards.collections, service.store.thinSizes)
+        let encoded = shards.collections
+        let thinSizes = service.store.thinSizes
         let collections = Dictionary(grouping: service.store.volumes.map(\.info)) {
             ExactName($0.collection)
         }

@@ -85,7 +85,8 @@ struct UnconvertedRPCService: Sendable {
             throw RPCError(
                 code: .invalidArgument, message: "volume \(id): the offset or size is negative")
         }
-        var (rest, key) = (Int(request.size), request.fileKey)
+        var rest = Int(request.size)
+        var key = request.fileKey
         repeat {
             let length = min(rest, UnconvertedRequest.lengthLimit)
             let reply = try await answer(
@@ -98,10 +99,14 @@ struct UnconvertedRPCService: Sendable {
             }
             try await response.write(
                 .with {
-                    ($0.data, $0.isDeleted, $0.encodeTsNs) = (reply.bytes, reply.isDeleted, time)
+                    $0.data = reply.bytes
+                    $0.isDeleted = reply.isDeleted
+                    $0.encodeTsNs = time
                 })
             guard reply.bytes.count == length else { return }
-            (offset, rest, key) = (offset + UInt64(length), rest - length, 0)
+            offset += UInt64(length)
+            rest = rest - length
+            key = 0
         } while rest > 0
     }
 
@@ -122,8 +127,11 @@ struct UnconvertedRPCService: Sendable {
         let page = try await answer(
             request.volumeID, .index(frozenAs: request.encodingID, firstRow: request.firstRow))
         return .with {
-            ($0.rows, $0.rowBytes, $0.rowCount) = (page.bytes, UInt32(page.rowBytes), page.rowCount)
-            ($0.shardSize, $0.volumeInfo) = (page.shardSize, page.settings)
+            $0.rows = page.bytes
+            $0.rowBytes = UInt32(page.rowBytes)
+            $0.rowCount = page.rowCount
+            $0.shardSize = page.shardSize
+            $0.volumeInfo = page.settings
         }
     }
 
@@ -156,7 +164,8 @@ struct UnconvertedRPCService: Sendable {
         _ request: VolumeServerPb_CopyFileRequest,
         to response: RPCWriter<VolumeServerPb_CopyFileResponse>
     ) async throws {
-        let (id, width) = (request.volumeID, UInt64(UnconvertedJournal.keyBytes))
+        let id = request.volumeID
+        let width = UInt64(UnconvertedJournal.keyBytes)
         if request.ext == ".ecx" { return try await sendIndex(request, to: response) }
         guard !isStandIn(id) else {
             throw RPCError(code: .failedPrecondition, message: Self.refusal)

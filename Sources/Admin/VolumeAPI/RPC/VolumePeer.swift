@@ -83,7 +83,8 @@ struct VolumePeer: Sendable {
     func run<T: Sendable>(
         for id: VolumeID? = nil, _ work: @escaping @Sendable (VolumeStore) throws -> T
     ) async throws(PeerError) -> T {
-        let (store, directories) = (service.store, service.directories)
+        let store = service.store
+        let directories = service.directories
         let pool = id.map { directories.pool(\.admin, of: $0) } ?? directories.shared
         do {
             return try await pool.run { try work(store) }

@@ -225,7 +225,8 @@ extension VolumeRPCService {
         _ request: VolumeServerPb_VolumeCopyRequest, _ status: FileStatus,
         _ order: VolumeCopyOptions
     ) async throws -> IncomingVolume {
-        let (id, url) = (request.volumeID, service.url)
+        let id = request.volumeID
+        let url = service.url
         let here = service.store.volume(id)?.info.diskType
         let diskType = request.diskType.isEmpty ? here ?? status.diskType : request.diskType
         return try await run { store in

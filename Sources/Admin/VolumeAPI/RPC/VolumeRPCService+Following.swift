@@ -110,7 +110,8 @@ private struct TailApplier {
         // An empty message is a keepalive.
         guard !piece.needleHeader.isEmpty || !piece.needleBody.isEmpty else { return nil }
         do {
-            let (volume, before) = (volume, receiver)
+            let volume = volume
+            let before = receiver
             @Sendable func parse() throws -> (RecordReceiver, ReceivedRecord?) {
                 // SeaweedFS repeats the header in every piece, and older releases omit the version.
                 var receiver =
@@ -158,7 +159,8 @@ private struct TailApplier {
     /// Writes the buffered records, and returns an error on failure.
     mutating func flush() async -> RPCError? {
         let records = waiting
-        (waiting, waitingBytes) = ([], 0)
+        waiting = []
+        waitingBytes = 0
         guard !records.isEmpty else { return nil }
         count += records.count
         let admission = service.service.replicas.admitWithoutEpoch(volume)

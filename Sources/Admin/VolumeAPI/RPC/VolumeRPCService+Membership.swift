@@ -134,7 +134,8 @@ extension VolumeRPCService {
     ///
     /// A thin member stays, because a volume whose members are all full loses its shards.
     func approveReplacement(of replica: Volume, by copy: Volume) throws(NeedleError) -> Bool {
-        let (role, isFull) = (service.replicas.role(of: replica), replica.base == nil)
+        let role = service.replicas.role(of: replica)
+        let isFull = replica.base == nil
         if role == .outsider || isFull && (role == .compatibility || replica.isIncomplete) {
             return true
         }

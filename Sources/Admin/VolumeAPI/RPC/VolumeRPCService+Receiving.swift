@@ -15,12 +15,14 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_ReceiveFileResponse {
         try checkMaintenance()
         var file: IncomingCompanion?
-        var (id, mounts) = (UInt32(0), false)
+        var id = UInt32(0)
+        var mounts = false
         do {
             for try await piece in pieces {
                 if piece.hasInfo {
                     if let begun = file { await giveUp(begun, of: id) }
-                    (id, mounts) = (piece.info.volumeID, piece.info.mounts)
+                    id = piece.info.volumeID
+                    mounts = piece.info.mounts
                     file = try await begin(piece.info)
                 } else if piece.hasFileContent {
                     guard let file else {

@@ -65,7 +65,8 @@ extension VolumeRPCService {
     func volumeNeedleStatus(
         request: VolumeServerPb_VolumeNeedleStatusRequest, context: ServerContext
     ) async throws -> VolumeServerPb_VolumeNeedleStatusResponse {
-        let (id, key) = (request.volumeID, request.needleID)
+        let id = request.volumeID
+        let key = request.needleID
         guard let needle = try await liveFile(key, in: id, acceptsLoss: request.acceptsLoss) else {
             if context.isSeaweedFS, let volume = service.store.volume(id) {
                 try await toolGuard.requireCurrent(volume)

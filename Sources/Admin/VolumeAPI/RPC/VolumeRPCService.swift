@@ -306,7 +306,8 @@ extension VolumeRPCService {
             $0.compactionRevision = UInt32(info.compactRevision)
             if request.acceptsThin, volume.base != nil {
                 let data = volume.snapshot
-                ($0.datFileSize, $0.plainSize) = (data.local.length, data.length)
+                $0.datFileSize = data.local.length
+                $0.plainSize = data.length
                 $0.compactionRevision = UInt32(data.revision)
             }
             $0.collection = info.collection

@@ -209,7 +209,8 @@ struct HealthIssues {
     }
 
     private var clockIssue: HealthIssue? {
-        let (clock, name) = (service.clockWatch.status, "volume server \(service.url)")
+        let clock = service.clockWatch.status
+        let name = "volume server \(service.url)"
         if clock.lead != 0 {
             let side = clock.lead > 0 ? "ahead of" : "behind"
             return .unequalClocks([

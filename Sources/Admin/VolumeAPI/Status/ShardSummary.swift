@@ -65,7 +65,8 @@ struct ShardSummary {
     }
 
     var issues: [HealthIssue] {
-        let (damaged, overdue) = (shards.filter(\.isDamaged), shards.filter(\.isScrubOverdue))
+        let damaged = shards.filter(\.isDamaged)
+        let overdue = shards.filter(\.isScrubOverdue)
         var issues: [HealthIssue] = []
         if !damaged.isEmpty {
             issues.append(

@@ -30,7 +30,8 @@ struct StatusDocument: Sendable {
         self.service = service
         json = JSONWriter(pretty: pretty)
         let table = service.shards.host.shards
-        (shards, hasShards) = (table.makeIterator(), table.count > 0)
+        shards = table.makeIterator()
+        hasShards = table.count > 0
     }
 
     var isComplete: Bool { part == .end }

@@ -15,7 +15,8 @@ enum StatusPage {
         let volumes = StatusJSON.sorted(service.store.volumes)
         let directories = DirectoryRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
-        let (shards, thinSizes) = (ShardSummary(service), service.store.thinSizes)
+        let shards = ShardSummary(service)
+        let thinSizes = service.store.thinSizes
         var page = Page(
             "weed volume server \(service.url)",
             healthIssues: HealthIssues(service: service).all(directories, volumes)

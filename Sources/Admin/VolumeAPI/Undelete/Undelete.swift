@@ -52,10 +52,12 @@ struct Undelete: Sendable {
         guard !isLocal, case let peers = try await peers(), !peers.isEmpty else {
             return try await runHere()
         }
-        var (probe, final) = (self, self)
-        (probe.isDryRun, probe.isLocal, probe.restoresChunks, final.isLocal) = (
-            true, true, false, true
-        )
+        var probe = self
+        var final = self
+        probe.isDryRun = true
+        probe.isLocal = true
+        probe.restoresChunks = false
+        final.isLocal = true
         probe.checksWrites = false
         // Probe every replica, because one that was offline may have an older version or none.
         var best: (server: String?, outcome: Outcome)?
@@ -154,7 +156,9 @@ struct Undelete: Sendable {
     /// Undeletes chunks until the first failure, and returns the ids of those that had been
     /// deleted.
     private func undelete(chunks: [FileID], isDryRun: Bool) async throws(Failure) -> [FileID] {
-        var (rest, deleted, failure) = (chunks[...], [FileID](), Failure?.none)
+        var rest = chunks[...]
+        var deleted = [FileID]()
+        var failure = Failure?.none
         await withTaskGroup(of: Result<FileID?, Failure>.self) { group in
             var running = 0
             while true {

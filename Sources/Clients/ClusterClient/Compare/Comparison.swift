@@ -7,7 +7,9 @@ package struct Comparison {
     package let progress: ComparisonProgress
 
     package init(left: any ComparedSide, right: any ComparedSide, progress: ComparisonProgress) {
-        (self.left, self.right, self.progress) = (left, right, progress)
+        self.left = left
+        self.right = right
+        self.progress = progress
     }
 
     /// Compares the files of a volume that both sides have.
@@ -15,7 +17,8 @@ package struct Comparison {
     /// Each side first lists its files. A file that the listings do not prove equal is then checked
     /// on its own, so that a write between two servers' listings is not reported as a difference.
     package func compare(_ volume: VolumeName) throws(ClientFailure) {
-        let (one, other) = (try FileListing(), try FileListing())
+        let one = try FileListing()
+        let other = try FileListing()
         try left.list(volume, in: one, progress)
         try right.list(volume, in: other, progress)
         var pairs = ListingPairs(one, other)
@@ -37,7 +40,9 @@ package struct Comparison {
         throws(ClientFailure)
     {
         guard !pairs.isEmpty else { return }
-        let (left, right, progress) = (left, right, progress)
+        let left = left
+        let right = right
+        let progress = progress
         let failure = try Work.run { () async throws(ClientFailure) -> String? in
             var failure: String?
             await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in

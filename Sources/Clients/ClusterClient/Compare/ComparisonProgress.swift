@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Prints and counts what a comparison finds, with a progress bar.
 package final class ComparisonProgress: Sendable {
@@ -18,7 +18,8 @@ package final class ComparisonProgress: Sendable {
         onDifference: @escaping @Sendable (String) -> Void
     ) {
         bar = console.meter(name, total: total)
-        (self.console, self.onDifference) = (console, onDifference)
+        self.console = console
+        self.onDifference = onDifference
     }
 
     /// The number of files compared, and the number that differ.

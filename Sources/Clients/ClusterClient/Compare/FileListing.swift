@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import Model
-internal import Platform
-internal import Synchronization
+import Platform
+import Synchronization
 
 /// A list of one replica's writes and deletes, for comparison with another replica.
 ///
@@ -32,9 +32,11 @@ package final class FileListing: Sendable {
         package init(
             key: NeedleKey, cookie: UInt32 = 0, checksum: UInt32 = 0, size: UInt32, state: State
         ) {
-            (self.key, self.cookie, self.checksum, self.size, self.state) = (
-                key, cookie, checksum, size, state
-            )
+            self.key = key
+            self.cookie = cookie
+            self.checksum = checksum
+            self.size = size
+            self.state = state
         }
 
         /// This entry, or `nil` if it is a delete.
@@ -137,7 +139,8 @@ package struct ListingPairs {
 
     /// Chooses the number of partitions so that each has at most about `keys` keys per listing.
     package init(_ left: FileListing, _ right: FileListing, keys: Int = 1 << 20) {
-        (self.left, self.right) = (left, right)
+        self.left = left
+        self.right = right
         parts = max(left.count, right.count) / keys + 1
     }
 

@@ -1,5 +1,5 @@
 package import Model
-internal import Platform
+import Platform
 
 /// The state of a file on one side of a comparison.
 package enum FoundFile: Sendable, Equatable {

@@ -1,6 +1,6 @@
 package import Model
 package import PeerCalls
-internal import RPC
+import RPC
 package import ReplicaControl
 package import WireMessages
 
@@ -18,7 +18,10 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
     /// The directory, or the server's `host:port`.
     package var place = ""
 
-    package init(_ name: VolumeName, reason: String) { (self.name, self.reason) = (name, reason) }
+    package init(_ name: VolumeName, reason: String) {
+        self.name = name
+        self.reason = reason
+    }
 
     package init(encoded name: VolumeName) {
         self.init(name, reason: "only shards of it are there; see `weed volume list \(name.id)`")
@@ -34,8 +37,10 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
 
     package var message: VolumeServerPb_UnservedVolume {
         .with {
-            ($0.volumeID, $0.collection) = (name.id, name.collection)
-            ($0.reason, $0.isInShards) = (reason, isInShards)
+            $0.volumeID = name.id
+            $0.collection = name.collection
+            $0.reason = reason
+            $0.isInShards = isInShards
         }
     }
 
@@ -55,7 +60,8 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
         ).unservedVolumes.map {
             var volume = OmittedVolume(
                 VolumeName(collection: $0.collection, id: $0.volumeID), reason: $0.reason)
-            (volume.isInShards, volume.place) = ($0.isInShards, server.http)
+            volume.isInShards = $0.isInShards
+            volume.place = server.http
             return volume
         }
     }

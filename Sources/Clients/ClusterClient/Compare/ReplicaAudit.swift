@@ -1,6 +1,6 @@
 package import Model
 package import PeerCalls
-internal import RPC
+import RPC
 
 /// Checks file by file whether a replica can be deleted without losing a write or a delete.
 ///
@@ -119,7 +119,10 @@ package struct ReplicaAudit {
         async throws(ClientFailure) -> Int
     {
         var parts = try pairs(own, other)
-        var (count, equalSizes, samples, versions) = (0, 0, [Pair](), [Pair]())
+        var count = 0
+        var equalSizes = 0
+        var samples = [Pair]()
+        var versions = [Pair]()
         while let pairs = try parts.next(where: ReplicaAudit.mayBeLost) {
             for pair in pairs {
                 guard let left = pair.left?.live, let right = pair.right else {
@@ -146,7 +149,8 @@ package struct ReplicaAudit {
         _ replica: Replica, of volume: VolumeName, scrubs: Bool, _ channels: PeerChannels
     ) async -> Reading {
         let reader = ReplicaReader(address: replica.address, channels: channels)
-        var (problem, isDamaged) = (String?.none, false)
+        var problem = String?.none
+        var isDamaged = false
         do throws(ClientFailure) {
             if scrubs { problem = try await reader.scrub(volume.id) }
             isDamaged = problem != nil
@@ -186,7 +190,9 @@ package struct ReplicaAudit {
     private func losses(among pairs: ArraySlice<Pair>, _ own: PeerAddress, _ other: PeerAddress)
         async throws(ClientFailure) -> [String]
     {
-        let (own, other, volume) = (try reading(own), try reading(other), volume)
+        let own = try reading(own)
+        let other = try reading(other)
+        let volume = volume
         var results: [Result<String?, ClientFailure>] = []
         await OrderedWork.run(pairs, parallel: ReplicaAudit.parallel) { pair in
             for _ in 1..<(own.replica.isStale ? 1 : ReplicaAudit.attempts) {
@@ -208,7 +214,8 @@ package struct ReplicaAudit {
     {
         async let first = own.reader.stat(pair.key, in: volume)
         async let second = other.reader.stat(pair.key, in: volume)
-        let (mine, theirs) = await (first, second)
+        let mine = await first
+        let theirs = await second
         let isStale = own.replica.isStale
         let isSafe =
             switch (mine.file, theirs.file) {

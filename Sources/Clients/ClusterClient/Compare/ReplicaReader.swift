@@ -1,8 +1,8 @@
 package import Model
 package import PeerCalls
-internal import RPC
-internal import ReplicaControl
-internal import WireMessages
+import RPC
+import ReplicaControl
+import WireMessages
 
 /// A file's status, as reported by a server that has read and verified the whole file.
 package struct FileStatus: Sendable {

@@ -1,6 +1,6 @@
 package import Model
 package import PeerCalls
-internal import RPC
+import RPC
 
 /// A running weed or SeaweedFS volume server as one side of a comparison.
 package struct ServerSide: ComparedSide {
@@ -13,7 +13,8 @@ package struct ServerSide: ComparedSide {
     private static let recordBytes: UInt64 = 32
 
     package init(address: PeerAddress, channels: PeerChannels) {
-        (self.address, self.channels) = (address, channels)
+        self.address = address
+        self.channels = channels
     }
 
     package var name: String { address.http }

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Glibc
-internal import Platform
+import Bytes
+import Glibc
+import Platform
 
 /// Splits an upload into chunks: a regular file into ranges, a pipe into buffers.
 package struct ChunkReader {

@@ -1,6 +1,6 @@
-internal import HTTPClient
-internal import Model
-internal import ReplicaControl
+import HTTPClient
+import Model
+import ReplicaControl
 
 /// The placement options of an assign request.
 package struct UploadOptions: Sendable, Equatable {
@@ -19,8 +19,11 @@ package struct UploadOptions: Sendable, Equatable {
         collection: String = "", replication: String = "", ttl: String = "",
         dataCenter: String = "", disk: String = ""
     ) {
-        (self.collection, self.replication, self.ttl) = (collection, replication, ttl)
-        (self.dataCenter, self.disk) = (dataCenter, disk)
+        self.collection = collection
+        self.replication = replication
+        self.ttl = ttl
+        self.dataCenter = dataCenter
+        self.disk = disk
     }
 
     /// Returns the query string that assigns `count` file ids.

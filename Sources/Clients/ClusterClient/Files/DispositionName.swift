@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 /// The file name in a `Content-Disposition` header.
 enum DispositionName {

@@ -1,8 +1,8 @@
-internal import Glibc
-internal import HTTPClient
+import Glibc
+import HTTPClient
 package import Model
 package import Platform
-internal import Synchronization
+import Synchronization
 
 /// Fetches files into a directory.
 package final class Downloader: Sendable {
@@ -20,7 +20,8 @@ package final class Downloader: Sendable {
 
     /// Creates a downloader that saves to `directory`, and reports bytes to `progress`.
     package init(cluster: ClusterClient, directory: String, progress: (any ProgressMeter)?) {
-        (self.cluster, reader) = (cluster, FileReader(cluster))
+        self.cluster = cluster
+        reader = FileReader(cluster)
         self.directory =
             directory.count > 1 && directory.hasSuffix("/")
             ? String(directory.dropLast()) : directory

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Model
+import Glibc
+import Model
 
 /// Turns the arguments of a command into file ids: ids, URLs, and `-` for the lines of standard input.
 package enum FileArguments {
@@ -12,7 +12,8 @@ package enum FileArguments {
     package static func ids(in arguments: [String], skipsRepeats: Bool = false)
         throws(ClientFailure) -> [String]
     {
-        var (ids, seen) = ([String](), Set<String>())
+        var ids = [String]()
+        var seen = Set<String>()
         for argument in arguments {
             guard argument == ChunkReader.standardInput else {
                 ids.append(id(in: argument))

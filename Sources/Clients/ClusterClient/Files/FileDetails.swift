@@ -1,5 +1,5 @@
 package import HTTPClient
-internal import HTTPServer
+import HTTPServer
 
 /// What the response to a HEAD says about a file.
 package struct FileDetails: Sendable {

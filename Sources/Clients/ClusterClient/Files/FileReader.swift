@@ -1,6 +1,6 @@
-internal import HTTPClient
-internal import Model
-internal import Synchronization
+import HTTPClient
+import Model
+import Synchronization
 
 /// Reads files from whichever replica answers, through restarts and broken connections.
 final class FileReader: Sendable {
@@ -48,7 +48,8 @@ final class FileReader: Sendable {
     {
         guard let volume = (try? FileID(fid))?.volume else { throw .badFileID(fid) }
         var wait = Patience.Wait(for: "a replica", cluster)
-        var (cached, furthest) = (known.withLock { $0[volume] }, UInt64(0))
+        var cached = known.withLock { $0[volume] }
+        var furthest = UInt64(0)
         while true {
             let locations = if let cached { cached } else { try await locate(fid, in: volume) }
             do throws(ClusterError) {

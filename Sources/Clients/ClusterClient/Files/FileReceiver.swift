@@ -1,6 +1,6 @@
-internal import Bytes
-internal import HTTPClient
-internal import Sockets
+import Bytes
+import HTTPClient
+import Sockets
 
 /// Streams a response body to a file, pausing the connection while the disk is busy.
 ///

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// The ids that may hold data which no result names: unfinished files' chunks, and unanswered uploads.
 final class Orphans: Sendable {

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Platform
 
 extension PendingFile {

@@ -1,8 +1,8 @@
 package import Bytes
-internal import Glibc
-internal import HTTPServer
-internal import Platform
-internal import Sockets
+import Glibc
+import HTTPServer
+import Platform
+import Sockets
 
 /// A local file that is being uploaded.
 package struct SourceFile: Sendable {
@@ -181,6 +181,8 @@ final class UploadSource: BodySource {
     }
 
     func finished() {
-        (head, content, tail) = (nil, nil, nil)
+        head = nil
+        content = nil
+        tail = nil
     }
 }

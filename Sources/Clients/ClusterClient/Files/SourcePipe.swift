@@ -1,7 +1,7 @@
-internal import Bytes
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Bytes
+import Glibc
+import Platform
+import Synchronization
 
 /// Standard input, a pipe or a device that is being uploaded; every call may block.
 final class SourcePipe: Sendable {

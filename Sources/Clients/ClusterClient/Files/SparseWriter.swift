@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// Appends to a regular file, and leaves holes in place of blocks of zeros.
 enum SparseWriter {

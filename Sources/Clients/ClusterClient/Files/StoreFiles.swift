@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 /// Recognizes the directories and files in which masters and volume servers keep their data.
 package enum StoreFiles {

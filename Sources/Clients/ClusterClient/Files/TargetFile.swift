@@ -1,8 +1,8 @@
 package import Bytes
-internal import Glibc
-internal import HTTPClient
-internal import Platform
-internal import Synchronization
+import Glibc
+import HTTPClient
+import Platform
+import Synchronization
 
 /// A local file that is being downloaded, which gets its name only when it is complete.
 package final class TargetFile: Sendable {
@@ -36,13 +36,18 @@ package final class TargetFile: Sendable {
         } catch {
             throw .local(directory, code: error.code)
         }
-        (self.directory, self.file, self.progress) = (directory, file, progress)
+        self.directory = directory
+        self.file = file
+        self.progress = progress
         descriptor = file.descriptor
     }
 
     /// Writes to an open stream, which stays open.
     init(stream: CInt, named name: String, progress: (any ProgressMeter)?) {
-        (directory, file, descriptor, self.progress) = (name, nil, stream, progress)
+        directory = name
+        file = nil
+        descriptor = stream
+        self.progress = progress
     }
 
     var length: UInt64 { state.withLock { $0.length } }

@@ -1,4 +1,4 @@
-internal import ReplicaControl
+import ReplicaControl
 
 /// The result of uploading one file; its JSON is that of SeaweedFS, plus `path`.
 package struct UploadResult: Sendable, Equatable {
@@ -23,8 +23,12 @@ package struct UploadResult: Sendable, Equatable {
         fileName: String, url: String = "", fid: String = "", size: UInt64 = 0,
         error: String? = nil, path: String? = nil
     ) {
-        (self.url, self.fid, self.size) = (url, fid, size)
-        (self.fileName, self.error, self.path) = (fileName, error, path)
+        self.url = url
+        self.fid = fid
+        self.size = size
+        self.fileName = fileName
+        self.error = error
+        self.path = path
     }
 
     /// A JSON array of results.

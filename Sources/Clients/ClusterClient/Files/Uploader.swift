@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Platform
-internal import ReplicaControl
+import Bytes
+import Platform
+import ReplicaControl
 
 /// Uploads files, splitting a large one into chunks and a manifest file that lists the chunks.
 package struct Uploader: Sendable {
@@ -24,8 +24,11 @@ package struct Uploader: Sendable {
         cluster: ClusterClient, uploadOptions: UploadOptions, chunkBytes: UInt64?,
         progress: any ProgressMeter
     ) {
-        (self.cluster, self.uploadOptions, self.chunkBytes) = (cluster, uploadOptions, chunkBytes)
-        (self.progress, orphans) = (progress, Orphans(cluster))
+        self.cluster = cluster
+        self.uploadOptions = uploadOptions
+        self.chunkBytes = chunkBytes
+        self.progress = progress
+        orphans = Orphans(cluster)
     }
 
     /// Deletes what failed attempts may have stored; call it after the last upload.
@@ -77,7 +80,8 @@ package struct Uploader: Sendable {
             result.url = "\(address(stored))/\(stored.fid)"
             result.size = source.offset
         } catch {
-            (result.error, result.failure) = (error.description, error)
+            result.error = error.description
+            result.failure = error
         }
         return result
     }
@@ -190,8 +194,11 @@ package struct Uploader: Sendable {
         _ file: inout ChunkReader, read: [UploadBody.Content]
     ) async -> (chunks: [Chunk], failure: ClusterError?) {
         await withTaskGroup(of: Result<Chunk, ClusterError>.self) { group in
-            var (waiting, chunks) = (read, [Chunk]())
-            var (offset, started, running) = (UInt64(0), 0, 0)
+            var waiting = read
+            var chunks = [Chunk]()
+            var offset = UInt64(0)
+            var started = 0
+            var running = 0
             var failure: ClusterError?
             var hasEnded = false
             while true {
@@ -205,8 +212,11 @@ package struct Uploader: Sendable {
                     }
                     hasEnded = next == nil
                     guard let content = next else { continue }
-                    (started, running) = (started + 1, running + 1)
-                    let (name, path, start) = ("\(file.name)-\(started)", file.path, offset)
+                    started += 1
+                    running += 1
+                    let name = "\(file.name)-\(started)"
+                    let path = file.path
+                    let start = offset
                     group.addTask { await storeChunk(content, at: start, name, of: path) }
                     offset += UInt64(content.count)
                     continue

@@ -1,9 +1,9 @@
-internal import Access
+import Access
 package import Bytes
-internal import FoundationEssentials
+import FoundationEssentials
 package import HTTPClient
 package import Model
-internal import Sockets
+import Sockets
 
 /// The HTTP client with which commands reach masters and volume servers of weed or SeaweedFS.
 package struct ClusterClient: Sendable {

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import HTTPClient
+import Glibc
+import HTTPClient
 
 /// The error of an HTTP request to the cluster, or of a local file involved in it.
 package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import HTTPClient
-internal import Sockets
+import Bytes
+import HTTPClient
+import Sockets
 
 /// An HTTP request that a `weed` command sends to a master or volume server.
 package struct ClusterRequest: Sendable {

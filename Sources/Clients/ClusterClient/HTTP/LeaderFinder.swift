@@ -1,5 +1,5 @@
-internal import Model
-internal import Synchronization
+import Model
+import Synchronization
 
 /// Finds the leader for every command, so that a hung master delays a command only once.
 ///
@@ -143,7 +143,8 @@ struct LeaderFinder: Sendable {
     /// Prefers the leader, then a master that knows it, then any master, each in the listed order.
     private func choose(_ answers: [String: Answer]) throws(ClusterError) -> Choice {
         var statuses: [(master: PeerAddress, status: MasterStatus)] = []
-        var (reasons, responding) = ([String](), [String]())
+        var reasons = [String]()
+        var responding = [String]()
         for master in masters {
             switch answers[master.http] {
             case .success(let response):

@@ -55,7 +55,8 @@ extension ClusterClient {
     package func askMaster(
         _ what: String, _ path: String, method: String = "GET"
     ) async throws(ClusterError) -> (Response, String) {
-        var (tried, reasons) = (Set<String>(), [String]())
+        var tried = Set<String>()
+        var reasons = [String]()
         var waiting: (Response, String)?
         var next = masters.count == 1 ? masters[0] : finder.remembered?.master
         while tried.count < masters.count {

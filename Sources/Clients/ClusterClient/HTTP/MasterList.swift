@@ -1,5 +1,5 @@
 package import Model
-internal import Sockets
+import Sockets
 
 /// Masters as they are named on a command line: `host:port`, separated by commas.
 ///

@@ -1,5 +1,5 @@
-internal import FoundationEssentials
-internal import Model
+import FoundationEssentials
+import Model
 
 /// The fields of a master's `/cluster/status` response that commands use.
 package struct MasterStatus: Sendable, Decodable {

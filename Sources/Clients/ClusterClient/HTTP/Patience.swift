@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// Decides how long a command's requests wait for restarts and elections.
 ///
@@ -50,7 +50,9 @@ package final class Patience: Sendable {
         private var began: ContinuousClock.Instant?
 
         init(for subject: String, _ cluster: ClusterClient) {
-            (patience, console, self.subject) = (cluster.patience, cluster.console, subject)
+            patience = cluster.patience
+            console = cluster.console
+            self.subject = subject
         }
 
         var elapsed: Duration { began.map { .now - $0 } ?? .zero }
@@ -60,7 +62,8 @@ package final class Patience: Sendable {
 
         /// Returns when the request should be repeated, or throws its error.
         mutating func pause(after error: ClusterError) async throws(ClusterError) {
-            let (began, limit) = (began ?? .now, Duration.seconds(patience.seconds))
+            let began = began ?? .now
+            let limit = Duration.seconds(patience.seconds)
             self.began = began
             let waited = elapsed
             let (isOver, isNews) = patience.state.withLock { state in

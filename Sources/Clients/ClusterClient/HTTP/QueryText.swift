@@ -1,4 +1,4 @@
-internal import Platform
+import Platform
 
 extension String {
     /// The string percent-encoded for use in a URL query.

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// What a list keeps of a file or directory, besides its path and content.
 struct FileAttributes: Sendable, Equatable {
@@ -40,6 +40,7 @@ extension FileAttributes {
         size = status.st_mode & S_IFMT == S_IFDIR ? 0 : UInt64(max(0, status.st_size))
         seconds = min(
             max(status.st_mtim.tv_sec, UTCTime.range.lowerBound), UTCTime.range.upperBound)
-        (nanoseconds, mode) = (Int32(status.st_mtim.tv_nsec), UInt16(status.st_mode & 0o7777))
+        nanoseconds = Int32(status.st_mtim.tv_nsec)
+        mode = UInt16(status.st_mode & 0o7777)
     }
 }

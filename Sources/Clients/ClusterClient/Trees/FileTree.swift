@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// The files below a directory, in the order of their names, as SeaweedFS walks them.
 ///
@@ -25,7 +25,8 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
             guard unsafe stat(PathText.path(path), &status) == 0,
                 status.st_mode & S_IFMT == S_IFDIR
             else { return nil }
-            (device, inode) = (status.st_dev, status.st_ino)
+            device = status.st_dev
+            inode = status.st_ino
         }
 
         /// Returns the directories above the one at `prefix`, which ends in a slash.

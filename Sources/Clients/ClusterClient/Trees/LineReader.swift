@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Reads text line by line, in the encodings and with the line ends that editors write.
 struct LineReader {
@@ -25,9 +25,11 @@ struct LineReader {
     private(set) var number = 0, isTerminated = true
 
     init(_ descriptor: CInt, named name: String) throws(ClusterError) {
-        (self.descriptor, self.name) = (descriptor, name)
+        self.descriptor = descriptor
+        self.name = name
         guard try fill(to: 2) else { return }
-        let (first, second) = (buffer[buffer.startIndex], buffer[buffer.startIndex + 1])
+        let first = buffer[buffer.startIndex]
+        let second = buffer[buffer.startIndex + 1]
         if (first, second) == (0xff, 0xfe) || first != 0 && second == 0 { encoding = .littleEndian }
         if (first, second) == (0xfe, 0xff) || first == 0 && second != 0 { encoding = .bigEndian }
     }
@@ -47,7 +49,8 @@ struct LineReader {
             units.append(current)
             unit = try nextUnit()
         }
-        (followsReturn, isTerminated) = (unit == 0x0d, unit != nil)
+        followsReturn = unit == 0x0d
+        isTerminated = unit != nil
         let line =
             encoding == .utf8
             ? units.map { UInt8($0) } : Array(String(decoding: units, as: UTF16.self).utf8)

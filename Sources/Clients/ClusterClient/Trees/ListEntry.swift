@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// One line of a list; `docs/reference/lists.md` has the format.
 ///
@@ -127,7 +127,8 @@ struct ListEntry: Sendable, Equatable {
         guard !name.contains(where: { $0 != 0x20 && Self.isFiller($0) }) else {
             throw Self.expected("one path, with separators and quotes written like %2C", name)
         }
-        (path, version) = (try Self.unescaped(name), UInt32(count))
+        path = try Self.unescaped(name)
+        version = UInt32(count)
         attributes = FileAttributes(
             size: size, seconds: time.seconds, nanoseconds: time.nanoseconds, mode: UInt16(mode))
     }

@@ -1,6 +1,6 @@
-internal import Glibc
-internal import Platform
-internal import Synchronization
+import Glibc
+import Platform
+import Synchronization
 
 /// The file in which an upload records a tree, and from which a download restores it.
 final class ListFile: Sendable {
@@ -41,7 +41,9 @@ final class ListFile: Sendable {
         guard descriptor >= 0 else { throw .local(path, code: errno) }
         var status = stat()
         _ = unsafe fstat(descriptor, &status)
-        (self.path, self.descriptor, identity) = (path, descriptor, (status.st_dev, status.st_ino))
+        self.path = path
+        self.descriptor = descriptor
+        identity = (status.st_dev, status.st_ino)
         guard status.st_mode & S_IFMT == S_IFREG else {
             throw .local(path: path, why: "a list must be a regular file")
         }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The latest line of each path in a list, in 64 bytes each, however long the paths are.
 struct ListIndex: Sendable {
@@ -16,15 +16,14 @@ struct ListIndex: Sendable {
         private let isFile: Bool
 
         fileprivate init(_ entry: ListEntry, line: Int) {
-            (key, version, self.line) = (
-                ListIndex.key(entry.path), entry.version, UInt32(clamping: line)
-            )
-            (volume, needle, cookie) = (
-                entry.id?.volume ?? 0, entry.id?.key ?? 0, entry.id?.cookie ?? 0
-            )
-            (attributes, isFile) = (
-                entry.attributes ?? FileAttributes(size: 0, seconds: 0), entry.id != nil
-            )
+            key = ListIndex.key(entry.path)
+            version = entry.version
+            self.line = UInt32(clamping: line)
+            volume = entry.id?.volume ?? 0
+            needle = entry.id?.key ?? 0
+            cookie = entry.id?.cookie ?? 0
+            attributes = entry.attributes ?? FileAttributes(size: 0, seconds: 0)
+            isFile = entry.id != nil
         }
 
         var id: FileID? { isFile ? FileID(volume: volume, key: needle, cookie: cookie) : nil }

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Platform
 
 /// A directory that is written to through its descriptor, so that no symbolic link leads out of it.
@@ -13,7 +13,8 @@ package final class OpenDirectory: Sendable {
 
     private init(_ descriptor: CInt, _ path: String) throws(DiskError) {
         guard descriptor >= 0 else { throw DiskError(call: "open", path: path, code: errno) }
-        (self.descriptor, self.path) = (descriptor, path)
+        self.descriptor = descriptor
+        self.path = path
     }
 
     deinit { close(descriptor) }
@@ -27,7 +28,8 @@ package final class OpenDirectory: Sendable {
     package func enter(_ name: String, creating mode: UInt16? = 0o777) throws(DiskError)
         -> OpenDirectory?
     {
-        let (bytes, path) = (PathText.path(name), "\(path)/\(name)")
+        let bytes = PathText.path(name)
+        let path = "\(path)/\(name)"
         if let mode, unsafe mkdirat(descriptor, bytes, mode_t(mode)) != 0, errno != EEXIST {
             throw DiskError(call: "mkdir", path: path, code: errno)
         }

@@ -1,5 +1,5 @@
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// Patterns for paths below a directory, with the rules of gitignore.
 package struct PathPatterns: Sendable {

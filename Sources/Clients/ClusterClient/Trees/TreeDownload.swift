@@ -1,7 +1,7 @@
-internal import Glibc
-internal import Model
-internal import Platform
-internal import Synchronization
+import Glibc
+import Model
+import Platform
+import Synchronization
 
 /// Restores the files of a list that a directory lacks, or has with another size or time.
 package final class TreeDownload: Sendable {
@@ -35,9 +35,12 @@ package final class TreeDownload: Sendable {
     ) throws(ClusterError) {
         list = try ListFile(path, isWritable: false)
         index = try list.readIndex()
-        (self.directory, reader, self.progress) = (directory, FileReader(cluster), progress)
+        self.directory = directory
+        reader = FileReader(cluster)
+        self.progress = progress
         checker = FileChecker(cluster)
-        (self.isDryRun, self.report) = (isDryRun, report)
+        self.isDryRun = isDryRun
+        self.report = report
         if !isDryRun { try TargetFile.prepare(directory) }
         do {
             root = isDryRun && !PosixDisk().exists(directory) ? nil : try OpenDirectory(directory)
@@ -77,7 +80,8 @@ package final class TreeDownload: Sendable {
     private func restore(_ id: FileID, _ entry: ListEntry) async throws(ClusterError) {
         var names = entry.components
         let name = PathText.text(Array(names.removeLast()))
-        let (attributes, parent) = (try await attributes(of: id, entry), try open(names))
+        let attributes = try await attributes(of: id, entry)
+        let parent = try open(names)
         let existing = parent?.status(of: name)
         if let parent, let existing, existing.st_mode & S_IFMT == S_IFREG {
             guard !list.isSameFile(as: existing) else {
@@ -100,9 +104,8 @@ package final class TreeDownload: Sendable {
             _ = try await checker.check(id.description)
         }
         totals.withLock { totals in
-            (totals.transferred, totals.bytes) = (
-                totals.transferred + 1, totals.bytes &+ attributes.size
-            )
+            totals.transferred += 1
+            totals.bytes &+= attributes.size
             report(Outcome(fid: id.description, path: path(of: entry), replaces: existing != nil))
         }
     }

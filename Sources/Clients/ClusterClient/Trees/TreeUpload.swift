@@ -1,7 +1,7 @@
-internal import Glibc
-internal import Model
-internal import Platform
-internal import Synchronization
+import Glibc
+import Model
+import Platform
+import Synchronization
 
 /// Stores the files of a tree that are new, changed or lost, and adds them to a list.
 package final class TreeUpload: Sendable {
@@ -26,16 +26,19 @@ package final class TreeUpload: Sendable {
         _ tree: FileTree, list path: String, _ uploader: Uploader, isDryRun: Bool,
         report: @escaping @Sendable (UploadResult) -> Void
     ) throws(ClusterError) {
-        var (tree, uploader) = (tree, uploader)
+        var tree = tree
+        var uploader = uploader
         // A selection of files should not come back with every directory.
-        (tree.listsDirectories, uploader.isExact) = (tree.included.isEmpty, true)
+        tree.listsDirectories = tree.included.isEmpty
+        uploader.isExact = true
         self.tree = tree
         self.uploader = uploader
         // Uploads must still wait for an election after the checks have given up on a volume.
         var checking = uploader.cluster
         checking.patience = Patience(within: checking.patience)
         checker = FileChecker(checking)
-        (self.isDryRun, self.report) = (isDryRun, report)
+        self.isDryRun = isDryRun
+        self.report = report
         list =
             isDryRun && !PosixDisk().exists(path) ? nil : try ListFile(path, isWritable: !isDryRun)
         index = try list?.readIndex(prepares: !isDryRun)
@@ -73,7 +76,8 @@ package final class TreeUpload: Sendable {
             throw .local(path, code: errno)
         }
         guard list?.isSameFile(as: status) != true else { return }
-        let (attributes, name) = (FileAttributes(status), PathText.bytes(tree.relative(path)))
+        let attributes = FileAttributes(status)
+        let name = PathText.bytes(tree.relative(path))
         let listed = index?[name]
         var entry = ListEntry(
             path: name, version: (listed?.version ?? 0) + 1, attributes: attributes)
@@ -131,9 +135,8 @@ package final class TreeUpload: Sendable {
     private func store(
         _ path: String, _ entry: ListEntry, replacing earlier: FileID?, loss: ClusterError?
     ) async throws(ClusterError) {
-        var (entry, result) = (
-            entry, UploadResult(fileName: path, size: entry.attributes?.size ?? 0)
-        )
+        var entry = entry
+        var result = UploadResult(fileName: path, size: entry.attributes?.size ?? 0)
         if !isDryRun { result = await uploader.store(file: path) }
         if let failure = result.failure { throw failure }
         entry.id = try? FileID(result.fid)
@@ -147,12 +150,12 @@ package final class TreeUpload: Sendable {
         }
         entry.attributes?.size = result.size
         try record(entry)
-        (result.path, result.earlierFid) = (tree.relative(path), earlier?.description)
+        result.path = tree.relative(path)
+        result.earlierFid = earlier?.description
         result.loss = loss?.description
         totals.withLock { [result] totals in
-            (totals.transferred, totals.bytes) = (
-                totals.transferred + 1, totals.bytes + result.size
-            )
+            totals.transferred += 1
+            totals.bytes += result.size
             report(result)
         }
     }

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Times as text, such as `2026-01-31T14:05:00.250000000Z`.
 package enum UTCTime {
@@ -31,10 +31,12 @@ package enum UTCTime {
             text.dropFirst(start).prefix(count).reduce(0) { $0 * 10 + Int32($1 - zero) }
         }
         var parts = unsafe tm()
-        unsafe (parts.tm_year, parts.tm_mon, parts.tm_mday) = (
-            number(0, 4) - 1900, number(5) - 1, number(8)
-        )
-        unsafe (parts.tm_hour, parts.tm_min, parts.tm_sec) = (number(11), number(14), number(17))
+        unsafe parts.tm_year = number(0, 4) - 1900
+        unsafe parts.tm_mon = number(5) - 1
+        unsafe parts.tm_mday = number(8)
+        unsafe parts.tm_hour = number(11)
+        unsafe parts.tm_min = number(14)
+        unsafe parts.tm_sec = number(17)
         return (unsafe timegm(&parts), number(20, 9))
     }
 }

@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
+import ClusterClient
+import Model
+import Needles
+import Platform
 
 /// One run of `weed backup`, which creates a generation: a numbered backup of a set of volumes.
 ///
@@ -61,9 +61,8 @@ package struct BackupRun {
 
     private func preview(_ name: VolumeName, size: UInt64) async throws -> String {
         guard !unconverted.contains(name.id) else { throw ClientFailure.unconverted(name.id) }
-        let (members, history) = (
-            try await source.members(of: name.id), directory.history(of: name.id)
-        )
+        let members = try await source.members(of: name.id)
+        let history = directory.history(of: name.id)
         var hasExpired = false
         if members == nil, let last = try history.newestIntact() {
             hasExpired = history.hasExpired(last, at: await source.trustedTime())
@@ -83,13 +82,13 @@ package struct BackupRun {
         _ source: any BackupSource, _ directory: BackupDirectory, _ options: BackupOptions,
         _ report: @escaping VolumeReport
     ) async throws {
-        (self.source, self.directory, self.options, self.report) = (
-            source, directory, options, report
-        )
+        self.source = source
+        self.directory = directory
+        self.options = options
+        self.report = report
         let id = try await source.topologyID()
-        let (last, newest) = (
-            try directory.newestGeneration(), try directory.generations().last ?? 0
-        )
+        let last = try directory.newestGeneration()
+        let newest = try directory.generations().last ?? 0
         // Reuse the number of an interrupted run. Otherwise repeated failures would cause the good
         // generations to be pruned.
         let resumed = last.flatMap { last in
@@ -170,7 +169,9 @@ package struct BackupRun {
         var saver = VolumeSaver(
             source: source, directory: directory, options: options, generation: generation.number,
             commands: commands, meter: meter)
-        var (done, failed, deleted) = (UInt64(0), unknown, [VolumeID]())
+        var done = UInt64(0)
+        var failed = unknown
+        var deleted = [VolumeID]()
         for id in failed { report(id, .failure(absence(of: [id]))) }
         for (name, size) in volumes {
             meter.note("volume \(name.id)")
@@ -184,7 +185,8 @@ package struct BackupRun {
         for id in deleted { planned[id] = nil }
         generation.volumes = planned.values.map(\.name.description).sorted()
         var finished = generation
-        (finished.finished, finished.failed) = (WallClock.seconds, failed.sorted())
+        finished.finished = WallClock.seconds
+        finished.failed = failed.sorted()
         try await withRoom { [directory] in try directory.save(finished) }
         generation = finished
         if generation.isComplete {

@@ -1,8 +1,8 @@
-internal import ClusterClient
+import ClusterClient
 package import Log
 package import Model
 package import Needles
-internal import Platform
+import Platform
 package import ReplicaControl
 package import VolumeCopy
 

@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import Model
-internal import ReplicaControl
-internal import WireMessages
+import ClusterClient
+import Model
+import ReplicaControl
+import WireMessages
 
 /// Checks whether a cluster whose id has changed is the cluster that was backed up before.
 ///

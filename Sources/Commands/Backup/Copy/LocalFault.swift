@@ -1,7 +1,7 @@
-internal import Glibc
-internal import Model
-internal import Needles
-internal import Platform
+import Glibc
+import Model
+import Needles
+import Platform
 
 /// An error of the backup directory's disk, as opposed to one of the cluster.
 enum LocalFault {

@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
-internal import Synchronization
-internal import VolumeCopy
+import ClusterClient
+import Model
+import Needles
+import Platform
+import Synchronization
+import VolumeCopy
 
 /// The target of a transfer into a backup, which saves its progress so that a later run can resume.
 final class PartialCopy: TransferTarget {
@@ -33,7 +33,8 @@ final class PartialCopy: TransferTarget {
         throws
     {
         if state.synced == state.start { try history.discardIncoming() }
-        (folder, disk) = (history.incoming, history.disk)
+        folder = history.incoming
+        disk = history.disk
         self.syncInterval = syncInterval
         try history.disk.makeDirectories(folder)
         copy = try DetachedCopy(

@@ -1,5 +1,5 @@
-internal import ClusterClient
-internal import Model
+import ClusterClient
+import Model
 
 /// Removes old generations (numbered backups) during one backup run.
 ///
@@ -43,7 +43,8 @@ struct Pruner {
     ///
     /// Generations newer than `number` are neither counted nor removed.
     mutating func prune(_ name: VolumeName, upTo number: Int) throws {
-        let (history, keeps) = (directory.history(of: name.id), retention[name])
+        let history = directory.history(of: name.id)
+        let keeps = retention[name]
         let spared = lastComplete(of: name)
         let removed =
             try exclusively { try history.prune(keeping: keeps, upTo: number, sparing: spared) }

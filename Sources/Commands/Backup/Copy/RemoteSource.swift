@@ -1,12 +1,12 @@
 package import AdminClient
 package import ClusterClient
 package import Model
-internal import PeerCalls
-internal import RPC
+import PeerCalls
+import RPC
 package import ReplicaControl
 package import VolumeCopy
-internal import Synchronization
-internal import WireMessages
+import Synchronization
+import WireMessages
 
 /// A running weed or SeaweedFS cluster, as the source of a backup.
 package struct RemoteSource: BackupSource {
@@ -128,7 +128,8 @@ package struct RemoteSource: BackupSource {
         _ range: Range<UInt64>, of status: VolumeTransfer.FileStatus, on node: PeerAddress
     ) async throws -> [UInt8]? {
         var request = VolumeServerPb_CopyFileRequest(".dat", of: status)
-        (request.startOffset, request.stopOffset) = (range.lowerBound, range.upperBound)
+        request.startOffset = range.lowerBound
+        request.stopOffset = range.upperBound
         request.acceptsLoss = true
         return try await cluster.channels.call(node, timeout: AdminSession.timeout) {
             [request] client in

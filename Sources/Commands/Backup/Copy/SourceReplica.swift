@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import FoundationEssentials
-internal import Model
-internal import Needles
-internal import VolumeCopy
-internal import WireMessages
+import ClusterClient
+import FoundationEssentials
+import Model
+import Needles
+import VolumeCopy
+import WireMessages
 
 /// An in-sync replica from which a volume can be backed up.
 ///

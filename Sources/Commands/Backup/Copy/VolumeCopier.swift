@@ -1,11 +1,11 @@
-internal import ClusterClient
-internal import FoundationEssentials
-internal import Log
-internal import Model
-internal import Needles
-internal import Platform
-internal import VolumeCopy
-internal import WireMessages
+import ClusterClient
+import FoundationEssentials
+import Log
+import Model
+import Needles
+import Platform
+import VolumeCopy
+import WireMessages
 
 /// One attempt to copy a volume's data into the backup directory, incrementally if possible.
 struct VolumeCopier {
@@ -149,10 +149,12 @@ struct VolumeCopier {
     ) async throws -> VolumeBackup.Content {
         let (copy, transfer) = try await begin(from: source, at: 0, synced: synced)
         let data = try await transfer.fetchData(source.status, from: copy.end())
-        var (end, origin) = (data.length, CopyOrigin?.none)
+        var end = data.length
+        var origin = CopyOrigin?.none
         if try data.status.gapBytes > 0 || !copy.isSelfContained(version: data.status.version) {
             let indexed = try await transfer.fetchIndex(after: data)
-            (end, origin) = (indexed.length, indexed.origin)
+            end = indexed.length
+            origin = indexed.origin
         }
         guard try copy.end() == end else {
             throw ClientFailure(

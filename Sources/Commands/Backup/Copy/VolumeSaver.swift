@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
-internal import Synchronization
-internal import ReplicaControl
+import ClusterClient
+import Model
+import Needles
+import Platform
+import Synchronization
+import ReplicaControl
 
 /// Saves volumes into one numbered backup (a ``Generation``).
 ///
@@ -91,7 +91,8 @@ struct VolumeSaver {
     private mutating func ask(
         _ nodes: [PeerAddress], of volume: VolumeMembers
     ) async throws -> [SourceReplica] {
-        var (replicas, errors) = ([SourceReplica](), [String]())
+        var replicas = [SourceReplica]()
+        var errors = [String]()
         for node in nodes {
             do {
                 let status = try await source.status(of: volume.info.id, on: node)

@@ -1,7 +1,7 @@
 package import ClusterClient
-internal import Glibc
-internal import Model
-internal import Needles
+import Glibc
+import Model
+import Needles
 package import Platform
 
 /// The layout and the locks of a backup directory.
@@ -26,7 +26,9 @@ package struct BackupDirectory: Sendable {
     private var readersFile: String { folder + "/readers.lock" }
 
     package init(_ path: String, console: any Console, disk: any BackupDisk = PosixDisk()) {
-        (self.path, self.console, self.disk) = (path, console, disk)
+        self.path = path
+        self.console = console
+        self.disk = disk
     }
 
     /// The user who owns the backups, and the folder from which the owner was read.

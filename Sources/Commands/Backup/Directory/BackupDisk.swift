@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Platform
 
 /// The file system of a backup directory; every change to the directory goes through it.

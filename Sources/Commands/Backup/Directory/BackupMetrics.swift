@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Metrics
-internal import Platform
+import ClusterClient
+import Metrics
+import Platform
 
 /// The state of a backup directory, formatted for Prometheus's textfile collector.
 package struct BackupMetrics {

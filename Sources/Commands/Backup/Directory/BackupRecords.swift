@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import FoundationEssentials
-internal import Model
-internal import Platform
+import ClusterClient
+import FoundationEssentials
+import Model
+import Platform
 
 /// A numbered backup, created by one run of `weed backup`.
 ///

@@ -1,5 +1,5 @@
-internal import ClusterClient
-internal import Model
+import ClusterClient
+import Model
 
 /// The state and size of one numbered backup (a ``Generation``), for `weed restore -list`.
 package struct GenerationSummary: Sendable {

@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Model
-internal import Platform
+import ClusterClient
+import Model
+import Platform
 
 /// The number of generations (numbered backups) to keep for each volume.
 ///
@@ -55,7 +55,9 @@ struct Retention: Codable, Sendable, Equatable {
             collections.removeAll { $0.name.isExactly(name) }
             collections.append(Collection(name: name, keeps: number))
         } else {
-            (keeps, collections, volumes) = (number, [], [:])
+            keeps = number
+            collections = []
+            volumes = [:]
         }
     }
 

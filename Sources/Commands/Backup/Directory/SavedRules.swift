@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
+import AdminClient
+import ClusterClient
 package import Model
-internal import Platform
+import Platform
 
 /// The copy of the cluster's rules in a backup directory.
 ///
@@ -21,7 +21,8 @@ package struct SavedRules {
 
     /// Saves the cluster's rules, and keeps the earlier file if it has any that are gone.
     func save(_ rules: [CollectionRule], generation: Int, _ commands: SuggestedCommands) throws {
-        let (disk, saved) = (directory.disk, try? read())
+        let disk = directory.disk
+        let saved = try? read()
         guard saved != rules else { return }
         guard !rules.isEmpty else {
             return directory.console.notice(

@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
+import ClusterClient
+import Model
+import Needles
+import Platform
 
 /// The generations (numbered backups) of one volume.
 ///
@@ -64,7 +64,8 @@ struct VolumeHistory: Sendable {
         _ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int,
         servedAs replication: ReplicaPlacement? = nil
     ) throws {
-        let (earlier, last) = (try generations().filter { $0 < generation }, try newest())
+        let earlier = try generations().filter { $0 < generation }
+        let last = try newest()
         let backup = VolumeBackup(
             volume: volume, collection: info.collection, replication: "\(info.replication)",
             ttl: "\(info.ttl)", diskType: info.diskType, hasOwnSettings: true,

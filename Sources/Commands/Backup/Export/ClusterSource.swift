@@ -1,13 +1,13 @@
-internal import AdminClient
+import AdminClient
 package import ClusterClient
 package import Model
 package import Needles
-internal import PeerCalls
-internal import Platform
-internal import RPC
-internal import ReplicaControl
-internal import VolumeCopy
-internal import WireMessages
+import PeerCalls
+import Platform
+import RPC
+import ReplicaControl
+import VolumeCopy
+import WireMessages
 
 /// Exports from a running cluster by downloading each volume to anonymous temporary files.
 package final class ClusterSource: ExportSource {
@@ -25,7 +25,9 @@ package final class ClusterSource: ExportSource {
     package init(
         _ masters: MasterList, node: PeerAddress?, scope: VolumeScope, console: any Console
     ) throws(ClientFailure) {
-        (self.masters, self.node, self.console) = (masters, node, console)
+        self.masters = masters
+        self.node = node
+        self.console = console
         // Include volumes without a connected replica, so that the export fails instead of silently
         // omitting them.
         let (found, closed) = try AdminSession.with(masters) {
@@ -59,7 +61,9 @@ package final class ClusterSource: ExportSource {
     }
 
     package func replicas(_ index: Int) throws -> [ExportReplica] {
-        let (name, masters, console) = (volumes[index], masters, console)
+        let name = volumes[index]
+        let masters = masters
+        let console = console
         let node = onlyShards.contains(name.id) ? nil : node
         guard !unconverted.contains(name.id) else { throw ClientFailure.unconverted(name.id) }
         let servers = try AdminSession.with(masters) { cluster async throws(ClientFailure) in
@@ -68,9 +72,8 @@ package final class ClusterSource: ExportSource {
         return (servers.filter { !$0.hasGaps } + servers.filter(\.hasGaps)).map {
             server, hasGaps, hasDoubtfulKeys in
             ExportReplica(hasGaps: hasGaps) {
-                let (data, rows) = (
-                    try ScratchDirectory.namelessFile(), try ScratchDirectory.namelessFile()
-                )
+                let data = try ScratchDirectory.namelessFile()
+                let rows = try ScratchDirectory.namelessFile()
                 let meter = console.meter("volume \(name.id)")
                 defer { meter.finish() }
                 try AdminSession.with(masters) { cluster async throws(ClientFailure) in
@@ -132,7 +135,8 @@ extension AdminSession {
             meter.addToTotal(status.idxFileSize + status.datFileSize)
             for (ending, file) in [(".idx", rows), (".dat", data)] {
                 var request = VolumeServerPb_CopyFileRequest(ending, of: status)
-                (request.volumeID, request.collection) = (name.id, name.collection)
+                request.volumeID = name.id
+                request.collection = name.collection
                 request.acceptsLoss = true
                 try await client.serverStreaming(VolumeServerPb_VolumeServer.copyFile, request) {
                     pieces in

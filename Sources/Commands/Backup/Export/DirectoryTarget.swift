@@ -1,8 +1,8 @@
-internal import Bytes
+import Bytes
 package import ClusterClient
-internal import Glibc
-internal import Needles
-internal import Platform
+import Glibc
+import Needles
+import Platform
 
 /// Exports into a directory.
 ///

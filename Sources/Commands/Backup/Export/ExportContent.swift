@@ -1,8 +1,8 @@
-internal import Bytes
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
+import Bytes
+import ClusterClient
+import Model
+import Needles
+import Platform
 
 /// The bytes of an exported file, verified and measured before any of them is written.
 package struct ExportContent {

@@ -1,6 +1,6 @@
 package import ClusterClient
-internal import Model
-internal import Platform
+import Model
+import Platform
 
 /// `-fileNameFormat`: text with fields in the notation of Go's templates, such as `{{.Name}}`.
 package struct NameFormat {

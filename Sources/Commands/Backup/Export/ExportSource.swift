@@ -37,7 +37,9 @@ package final class DirectorySource: ExportSource {
         _ chosen: [VolumeOnDisk], gap: String? = nil,
         locate: @escaping (VolumeID) throws -> VolumeOnDisk
     ) {
-        (self.chosen, self.gap, self.locate) = (chosen, gap, locate)
+        self.chosen = chosen
+        self.gap = gap
+        self.locate = locate
     }
 
     package var volumes: [VolumeName] { chosen.map(\.name) }

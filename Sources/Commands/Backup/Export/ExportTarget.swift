@@ -1,4 +1,4 @@
-internal import ClusterClient
+import ClusterClient
 package import Model
 package import Needles
 

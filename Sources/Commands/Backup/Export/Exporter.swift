@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import ClusterClient
-internal import Model
-internal import Needles
+import Model
+import Needles
 
 /// Goes through the volumes of a source, and saves or lists their files.
 ///
@@ -35,7 +35,10 @@ package struct Exporter {
     private var chunks: Set<FileID> = []
 
     package init(_ source: any ExportSource, filter: Filter, output: Output, console: any Console) {
-        (self.source, self.filter, self.output, self.console) = (source, filter, output, console)
+        self.source = source
+        self.filter = filter
+        self.output = output
+        self.console = console
     }
 
     /// Exports all volumes, and then throws if anything is missing from the output.
@@ -108,7 +111,8 @@ package struct Exporter {
             meter = console.meter("export \(volume.id)", total: volume.length)
         }
         defer { meter?.finish() }
-        var (regions, failedBefore) = (0, failedFiles)
+        var regions = 0
+        let failedBefore = failedFiles
         try volume.scan(includingObsolete: filter.includesDeleted) { item in
             switch item {
             case .file(let needle, let range):
@@ -170,7 +174,8 @@ package struct Exporter {
                 id, name: field(needle.name, or: manifest?.name),
                 mime: field(needle.mime, or: manifest?.mime))
         }
-        var (name, suffix) = (rendered(nil), "")
+        var name = rendered(nil)
+        var suffix = ""
         do {
             if needle.isChunkManifest, let manifest = try ChunkManifest.read(needle, id: id) {
                 name = rendered(manifest)

@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Needles
-internal import Platform
+import ClusterClient
+import Needles
+import Platform
 
 /// The paths that an export has used, kept as a hash table in a temporary file to bound memory.
 ///
@@ -57,8 +57,11 @@ final class NameSet {
         try unsafe file.write(word.span.bytes, at: slot * NameSet.slotBytes)
         count += 1
         guard 2 * count > slots else { return }
-        let (old, oldSlots) = (file, slots)
-        (file, slots, count) = (try ScratchDirectory.namelessFile(), 4 * slots, 0)
+        let old = file
+        let oldSlots = slots
+        file = try ScratchDirectory.namelessFile()
+        slots = 4 * slots
+        count = 0
         for slot in 0..<oldSlots {
             let moved = try NameSet.read(old, slot)
             if moved != 0 { try insert(moved) }

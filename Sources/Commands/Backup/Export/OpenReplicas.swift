@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
+import ClusterClient
+import Model
+import Needles
 
 /// The replica being exported (`primary`), and others opened on demand to replace damaged files.
 struct OpenReplicas {

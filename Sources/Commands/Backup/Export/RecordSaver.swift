@@ -1,8 +1,8 @@
-internal import Bytes
+import Bytes
 package import ClusterClient
 package import Model
-internal import Needles
-internal import Platform
+import Needles
+import Platform
 package import ReplicaControl
 
 /// Saves raw records from a replica as files that are named by their ids.
@@ -51,9 +51,8 @@ package final class RecordSaver {
     }
 
     private func save(_ needle: StoredNeedle, as id: FileID, in folder: String) throws {
-        var (content, suffix) = (
-            ExportContent.stored(needle.body), needle.isChunkManifest ? ".manifest" : ""
-        )
+        var content = ExportContent.stored(needle.body)
+        var suffix = needle.isChunkManifest ? ".manifest" : ""
         if try needle.holdsGzip() {
             do { content = try .decompressed(needle.body) } catch is InflateError {
                 suffix += ".gz"

@@ -1,7 +1,7 @@
-internal import Bytes
+import Bytes
 package import ClusterClient
-internal import Glibc
-internal import Platform
+import Glibc
+import Platform
 
 /// Exports files as a tar archive in GNU format, which allows file names of any length and
 /// encoding.
@@ -37,7 +37,8 @@ package final class TarTarget: ExportTarget {
                 throw ClientFailure(writing: path, code: error.code)
             }
             file.keepPermissions(of: "\(directory)/\(name)")
-            (pending, descriptor) = ((file, directory, name), dup(file.descriptor))
+            pending = (file, directory, name)
+            descriptor = dup(file.descriptor)
         }
         guard descriptor >= 0 else { throw ClientFailure(writing: self.path, code: errno) }
     }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// How many files of a volume had each outcome in a restore, and what can be done about them.
 struct Differences {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The volumes that a restore of one numbered backup (a ``Generation``) should find.
 ///
@@ -15,7 +15,8 @@ struct ExpectedVolumes {
 
     init(generation number: Int, scope: VolumeScope, in directory: BackupDirectory) throws {
         var runs: [Generation] = []
-        var (planned, missed) = (Set<VolumeID>(), Set<VolumeID>())
+        var planned = Set<VolumeID>()
+        var missed = Set<VolumeID>()
         for earlier in try directory.generations().reversed() where earlier <= number {
             guard let run = try? directory.generation(earlier) else { continue }
             runs.append(run)
@@ -24,7 +25,9 @@ struct ExpectedVolumes {
             missed.formUnion(run.finished == nil ? ids : ids.intersection(run.failed ?? []))
             if run.scope?.covers(scope) ?? true { break }
         }
-        (self.scope, self.runs, self.planned) = (scope, runs, planned)
+        self.scope = scope
+        self.runs = runs
+        self.planned = planned
         required = planned.union(missed)
     }
 

@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import Model
-internal import Needles
+import ClusterClient
+import Model
+import Needles
 
 /// Compares backed-up files with a volume's replicas, and restores them as the options allow.
 struct FileRestorer: Sendable {

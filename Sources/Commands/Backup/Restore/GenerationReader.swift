@@ -1,6 +1,6 @@
 package import ClusterClient
 package import Model
-internal import Needles
+import Needles
 
 /// Reads a backup directory as of one numbered backup (a ``Generation``).
 ///
@@ -42,7 +42,8 @@ package struct GenerationReader: Sendable {
         let ids =
             try scope.namesVolumes
             ? scope.ids : expected.required.union(directory.volumes()).sorted()
-        var (found, hasFailed) = ([VolumeBackup](), false)
+        var found = [VolumeBackup]()
+        var hasFailed = false
         for id in ids {
             let history = directory.history(of: id)
             do {

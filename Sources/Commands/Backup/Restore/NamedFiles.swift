@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
-internal import Model
-internal import Needles
+import AdminClient
+import ClusterClient
+import Model
+import Needles
 
 /// Restores individual files by id.
 ///

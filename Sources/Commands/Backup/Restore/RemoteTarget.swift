@@ -1,11 +1,11 @@
 package import AdminClient
 package import ClusterClient
 package import Model
-internal import PeerCalls
-internal import RPC
+import PeerCalls
+import RPC
 package import ReplicaControl
-internal import VolumeCopy
-internal import WireMessages
+import VolumeCopy
+import WireMessages
 
 /// Restores volumes and files into a running cluster.
 ///
@@ -74,10 +74,12 @@ package struct RemoteTarget: RestoreTarget {
         _ info: VolumeInfo, to node: PeerAddress, _ content: @escaping ByteStream
     ) async throws {
         let head = VolumeServerPb_ReceiveFileInfo.with {
-            ($0.volumeID, $0.collection, $0.ext) = (info.id, info.collection, ".dat")
-            ($0.fileSize, $0.diskType, $0.mounts) = (
-                info.size, DiskTypeName.inner(info.diskType), true
-            )
+            $0.volumeID = info.id
+            $0.collection = info.collection
+            $0.ext = ".dat"
+            $0.fileSize = info.size
+            $0.diskType = DiskTypeName.inner(info.diskType)
+            $0.mounts = true
         }
         let response = try await cluster.channels.stream(node, timeout: VolumeTransfer.timeout) {
             try await $0.clientStreaming(Pb.receiveFile) { requests in
@@ -136,7 +138,9 @@ package struct RemoteTarget: RestoreTarget {
         overwrites: Bool
     ) async throws -> Bool {
         let head = VolumeServerPb_RestoreFileRequest.with {
-            ($0.volumeID, $0.version, $0.overwrites) = (id, UInt32(version), overwrites)
+            $0.volumeID = id
+            $0.version = UInt32(version)
+            $0.overwrites = overwrites
         }
         return try await !cluster.channels.call(node, timeout: VolumeTransfer.timeout) { client in
             try await client.clientStreaming(VolumeServerPb_Restore.restoreFile) { requests in

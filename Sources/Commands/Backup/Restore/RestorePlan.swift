@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import Model
+import Needles
+import Platform
+import ReplicaControl
 
 /// The order in which a restore takes its volumes, and the leader's estimate of whether they fit.
 struct RestorePlan {

@@ -1,8 +1,8 @@
-internal import AdminClient
+import AdminClient
 package import ClusterClient
 package import Model
-internal import Needles
-internal import ReplicaControl
+import Needles
+import ReplicaControl
 
 /// One run of `weed restore`, which restores volumes or files from a backup into a cluster.
 package struct RestoreRun {
@@ -23,7 +23,9 @@ package struct RestoreRun {
     package init(
         from reader: GenerationReader, to target: any RestoreTarget, _ options: RestoreOptions
     ) {
-        (self.reader, self.target, self.options) = (reader, target, options)
+        self.reader = reader
+        self.target = target
+        self.options = options
     }
 
     var commands: SuggestedCommands {

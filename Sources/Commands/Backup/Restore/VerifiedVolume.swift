@@ -1,5 +1,5 @@
-internal import Model
-internal import Needles
+import Model
+import Needles
 
 /// One backup of a volume, with the result of checking its data file for damage.
 struct VerifiedVolume: Sendable {

@@ -1,5 +1,5 @@
-internal import Model
-internal import Needles
+import Model
+import Needles
 
 extension VolumeImage {
     private static let pieceBytes = 1 << 20

@@ -1,8 +1,8 @@
-internal import AdminClient
-internal import ClusterClient
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import Model
+import Needles
+import ReplicaControl
 
 /// Creates a volume from its backup: sends it to one server, and has the leader replicate it.
 ///
@@ -109,7 +109,8 @@ struct VolumeInstaller {
         if options.isDryRun { return }
         let meter = console.meter("replicating volume \(id)")
         defer { meter.finish() }
-        var (row, attempts) = (row, VolumeInstaller.attempts)
+        var row = row
+        var attempts = VolumeInstaller.attempts
         // Without `accept`, the leader would wait for the missing replicas to return.
         while awaitsMissingReplicas(row, isInstalled: node != nil) {
             do {
@@ -136,7 +137,8 @@ struct VolumeInstaller {
     /// The parts of the data file to send.
     private func ranges(of content: Content) -> [Range<UInt64>] {
         if case .file(let file) = content { return [volume.image.superBlock, file.range] }
-        var (ranges, start) = ([Range<UInt64>](), UInt64(0))
+        var ranges = [Range<UInt64>]()
+        var start = UInt64(0)
         // Omit the data file's gaps (damaged ranges) if they are known to hide no data. Otherwise
         // the server would report data loss.
         for gap in volume.hasHarmlessGaps ? volume.image.gaps : [] {

@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
 
 /// Which files of some volumes are manifests, and which are chunks.
 struct ChunkMap: Sendable {

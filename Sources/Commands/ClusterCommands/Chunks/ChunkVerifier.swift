@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
 
 /// Finds the chunked files that cannot be read, because a chunk is missing or damaged.
 struct ChunkVerifier: Sendable {

@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
 
 /// Finds the chunked files of volumes, from the metadata that their servers list at `/live`.
 struct ManifestSearch: Sendable {

@@ -1,6 +1,6 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
+import ClusterClient
+import CommandSupport
+import Flags
 
 /// `weed cat`: writes files to standard output.
 struct CatCommand: Runnable {
@@ -16,7 +16,8 @@ struct CatCommand: Runnable {
     let arguments: [String]
 
     init(_ flags: FlagReader) {
-        (transfer, arguments) = (TransferFlags(flags), flags.fileArguments())
+        transfer = TransferFlags(flags)
+        arguments = flags.fileArguments()
     }
 
     func run() throws {

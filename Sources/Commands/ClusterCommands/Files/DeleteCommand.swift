@@ -1,11 +1,11 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import HTTPClient
-internal import Log
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Flags
+import HTTPClient
+import Log
+import Model
+import ReplicaControl
 
 /// `weed delete`: deletes files by their ids.
 struct DeleteCommand: Previewable {

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Platform
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Platform
+import ReplicaControl
 
 /// `weed download`: fetches files by their ids.
 struct DownloadCommand: Previewable {

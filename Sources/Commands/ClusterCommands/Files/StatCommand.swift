@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 /// `weed stat`: describes files without fetching them.
 struct StatCommand: Runnable {
@@ -19,9 +19,9 @@ struct StatCommand: Runnable {
     let arguments: [String]
 
     init(_ flags: FlagReader) {
-        (transfer, format, arguments) = (
-            TransferFlags(flags), OutputFormat(flags), flags.fileArguments()
-        )
+        transfer = TransferFlags(flags)
+        format = OutputFormat(flags)
+        arguments = flags.fileArguments()
         flags.advise(
             on: "<fids> ...",
             "Give ids, URLs or - for standard input; for the cluster, use `weed status`.")
@@ -46,7 +46,8 @@ struct StatCommand: Runnable {
     func run() throws {
         let fids = try FileArguments.ids(in: arguments)
         let failed = try transfer.withClient { client in
-            var (failed, json) = (0, JSONWriter())
+            var failed = 0
+            var json = JSONWriter()
             let checker = FileChecker(client)
             json.begin(.array)
             await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in

@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
 
 /// The flags with which commands for files reach the cluster.
 struct TransferFlags: Sendable {

@@ -1,7 +1,7 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
 
 /// Names the placement flags of an upload that its unchanged files, which stay in place, do not meet.
 struct UnappliedFlags: Sendable {

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 /// `weed undelete`: restores deleted files by their ids.
 struct UndeleteCommand: Runnable {
@@ -40,7 +40,8 @@ struct UndeleteCommand: Runnable {
     }
 
     func run() throws {
-        let (fids, isDryRun) = (try FileArguments.ids(in: arguments), isDryRun)
+        let fids = try FileArguments.ids(in: arguments)
+        let isDryRun = isDryRun
         let results = try ClusterClient.with(
             masters: master, console: .terminal, isVerbose: isVerbose, usesPublicURL: usesPublicURL
         ) {
@@ -53,7 +54,8 @@ struct UndeleteCommand: Runnable {
             }
             return results
         }
-        var (json, failed) = (JSONWriter(), 0)
+        var json = JSONWriter()
+        var failed = 0
         json.array { list in
             for (fid, result) in zip(fids, results) {
                 list.object {

@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Dispatch
-internal import Flags
-internal import Model
-internal import Platform
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Dispatch
+import Flags
+import Model
+import Platform
 
 /// `weed upload`: stores files and prints their ids.
 struct UploadCommand: Previewable {

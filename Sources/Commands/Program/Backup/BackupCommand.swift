@@ -1,14 +1,14 @@
-internal import AdminClient
-internal import Backup
-internal import ClusterClient
-internal import ClusterCommands
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Model
-internal import Platform
-internal import Sockets
-internal import Synchronization
+import AdminClient
+import Backup
+import ClusterClient
+import ClusterCommands
+import CommandSupport
+import Flags
+import Glibc
+import Model
+import Platform
+import Sockets
+import Synchronization
 
 /// `weed backup`: copies a running cluster's volumes to a directory.
 ///
@@ -80,11 +80,13 @@ struct BackupCommand: Previewable {
         }
         try OutputPath.check(metricsFile, flag: "metricsFile")
         var options = BackupOptions()
-        (options.scope, options.generations) = (try scope.scope(), generations)
-        (options.bytesPerSecond, options.isFull, options.rebinds) = (
-            megabytesPerSecond << 20, isFull, rebinds
-        )
-        (options.replication, options.ttl) = (try settings.replication(), try settings.ttl())
+        options.scope = try scope.scope()
+        options.generations = generations
+        options.bytesPerSecond = megabytesPerSecond << 20
+        options.isFull = isFull
+        options.rebinds = rebinds
+        options.replication = try settings.replication()
+        options.ttl = try settings.ttl()
         return options
     }
 
@@ -96,7 +98,8 @@ struct BackupCommand: Previewable {
         if !metricsFile.isEmpty, PosixDisk().exists(self.directory) {
             try OutputPath.checkWritable(file: metricsFile)
         }
-        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
+        let options = try options()
+        let directory = BackupDirectory(directory, console: .terminal)
         try AdminSession.reading(masters) { cluster in
             try await BackupRun.preview(
                 from: RemoteSource(cluster, console: .terminal), to: directory, options,
@@ -112,7 +115,8 @@ struct BackupCommand: Previewable {
                 "pass -dir=<directory> to back up the cluster, or name a subcommand: "
                     + BackupCommand.command.commands.map(\.name).joined(separator: ", "))
         }
-        let (options, directory) = (try options(), BackupDirectory(directory, console: .terminal))
+        let options = try options()
+        let directory = BackupDirectory(directory, console: .terminal)
         let writeMetrics = { @Sendable [metricsFile] (hasSucceeded: Bool) throws in
             guard !metricsFile.isEmpty else { return }
             let metrics = BackupMetrics(directory, options.scope, hasSucceeded: hasSucceeded)

@@ -1,9 +1,9 @@
-internal import Backup
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import StorageCommands
+import Backup
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import StorageCommands
 
 /// The volumes that `weed backup` and `weed restore` work on.
 struct ScopeFlags: Sendable {

@@ -1,7 +1,7 @@
-internal import Backup
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
+import Backup
+import ClusterClient
+import CommandSupport
+import Flags
 
 /// `weed backup list` and `weed backup verify`, which only read a backup directory.
 struct BackupInspection: Runnable {
@@ -37,7 +37,8 @@ struct BackupInspection: Runnable {
 
     func run() throws {
         InterruptCleanup.install()
-        let (scope, outcomes) = (try scope.scope(), Outcomes(format))
+        let scope = try scope.scope()
+        let outcomes = Outcomes(format)
         let directory = BackupDirectory(directory, console: .terminal)
         do {
             guard !isListing else {

@@ -1,11 +1,11 @@
-internal import AdminClient
-internal import Backup
-internal import ClusterClient
-internal import CommandSupport
-internal import Dispatch
-internal import FoundationEssentials
-internal import Model
-internal import Platform
+import AdminClient
+import Backup
+import ClusterClient
+import CommandSupport
+import Dispatch
+import FoundationEssentials
+import Model
+import Platform
 
 /// Tells the leader how a run of `weed backup` has ended.
 struct BackupReporter: Sendable {

@@ -1,11 +1,11 @@
-internal import AdminClient
-internal import Backup
-internal import ClusterClient
-internal import ClusterCommands
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import Backup
+import ClusterClient
+import ClusterCommands
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 /// `weed backup forget`: removes a backup from the leader's reports.
 struct ForgetBackupCommand: Previewable {

@@ -1,9 +1,9 @@
-internal import Backup
-internal import CommandSupport
-internal import FoundationEssentials
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import Backup
+import CommandSupport
+import FoundationEssentials
+import Model
+import Platform
+import ReplicaControl
 
 /// The output of `weed backup list`: one row for each generation (backup run).
 struct GenerationList {
@@ -23,7 +23,8 @@ struct GenerationList {
     }
 
     private var json: String {
-        var (json, now) = (JSONWriter(pretty: true), WallClock.seconds)
+        var json = JSONWriter(pretty: true)
+        let now = WallClock.seconds
         json.array {
             for row in summaries {
                 let generation = row.generation

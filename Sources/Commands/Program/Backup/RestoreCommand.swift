@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import Backup
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import Backup
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import ReplicaControl
 
 /// `weed restore`: lists or verifies backups, or restores them into a cluster.
 struct RestoreCommand: Previewable {
@@ -70,7 +70,9 @@ struct RestoreCommand: Previewable {
     }
 
     func check() throws {
-        let (scope, options, _) = (try scope.scope(), try options(), try fileIDs())
+        let scope = try scope.scope()
+        let options = try options()
+        let _ = try fileIDs()
         guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
         guard !(isListing && isVerifying) else {
             throw UsageError("give -list or -verify, not both")
@@ -98,10 +100,11 @@ struct RestoreCommand: Previewable {
         options.addsLost = addsLost
         options.isPartial = isPartial
         options.replacesDamaged = replacesDamaged
-        (options.overwrites, options.replacesLost, options.diskType) = (
-            overwrites, replacesLost, disk
-        )
-        (options.replication, options.ttl) = (try settings.replication(), try settings.ttl())
+        options.overwrites = overwrites
+        options.replacesLost = replacesLost
+        options.diskType = disk
+        options.replication = try settings.replication()
+        options.ttl = try settings.ttl()
         return options
     }
 
@@ -141,7 +144,8 @@ struct RestoreCommand: Previewable {
 
     private func restore(_ options: RestoreOptions, report: @escaping VolumeReport) throws {
         InterruptCleanup.install()
-        let (scope, files) = (try scope.scope(), try fileIDs())
+        let scope = try scope.scope()
+        let files = try fileIDs()
         let backup = BackupDirectory(directory, console: .terminal)
         let reader = try GenerationReader(backup, generation)
         SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])

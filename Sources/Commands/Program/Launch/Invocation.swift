@@ -1,5 +1,5 @@
-internal import Flags
-internal import Glibc
+import Flags
+import Glibc
 
 /// How a command was started, to recognize a user who left out its subcommand.
 struct Invocation: Sendable {

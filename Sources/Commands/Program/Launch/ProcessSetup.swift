@@ -1,10 +1,10 @@
-internal import CRuntime
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import LMDB
-internal import Log
-internal import Platform
+import CRuntime
+import ClusterClient
+import CommandSupport
+import Glibc
+import LMDB
+import Log
+import Platform
 
 /// Prepares the process for a machine that runs short of threads, or stops reading the log.
 enum ProcessSetup {

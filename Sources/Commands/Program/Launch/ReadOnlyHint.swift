@@ -1,8 +1,8 @@
-internal import CommandSupport
-internal import Dispatch
-internal import Log
-internal import Model
-internal import Platform
+import CommandSupport
+import Dispatch
+import Log
+import Model
+import Platform
 
 /// Explains a read-only directory, whose usual cause is the sandbox of a systemd unit.
 enum ReadOnlyHint {

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Mirror
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Mirror
+import Model
+import ReplicaControl
 
 /// `weed mirror`: keeps a standby cluster in another place.
 enum MirrorCommand {
@@ -48,7 +48,8 @@ enum MirrorCommand {
         private let isLogJSON: Bool
 
         init(_ flags: FlagReader) {
-            (masters, peer) = (MasterList(flags, alias: nil), PeerFlag(flags))
+            masters = MasterList(flags, alias: nil)
+            peer = PeerFlag(flags)
             megabytesPerSecond = flags.value(
                 "limitMBps", default: 50, "Transfer rate limit in MB/s; 0 is unlimited.")
             keepDeleted = Period(

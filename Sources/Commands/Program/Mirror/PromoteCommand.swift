@@ -1,12 +1,12 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Log
-internal import Mirror
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import Log
+import Mirror
+import Model
+import ReplicaControl
+import Synchronization
 
 /// `weed mirror promote`.
 struct PromoteCommand: Previewable {

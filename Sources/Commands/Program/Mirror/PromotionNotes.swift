@@ -1,10 +1,10 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Mirror
-internal import Model
-internal import ReplicaControl
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Log
+import Mirror
+import Model
+import ReplicaControl
 
 /// Says how a site differs from its primary, before clients come to depend on it.
 struct PromotionNotes {

@@ -1,14 +1,14 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Mirror
-internal import Model
-internal import PeerCalls
-internal import RPC
-internal import ReplicaControl
-internal import Sockets
-internal import Synchronization
-internal import WireMessages
+import ClusterClient
+import CommandSupport
+import Log
+import Mirror
+import Model
+import PeerCalls
+import RPC
+import ReplicaControl
+import Sockets
+import Synchronization
+import WireMessages
 
 /// Reaches a site's masters and volume servers over gRPC.
 final class RemoteSite: SiteAccess {
@@ -55,7 +55,8 @@ final class RemoteSite: SiteAccess {
     private func ask<Request, Response>(
         _ address: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request
     ) async throws(StepError) -> Response {
-        let (began, limits) = (ContinuousClock.now, Self.questionTimeouts)
+        let began = ContinuousClock.now
+        let limits = Self.questionTimeouts
         defer {
             let next = min(limits.upperBound, (ContinuousClock.now - began) * 2)
             slow.withLock { $0[address] = next > limits.lowerBound ? next : nil }

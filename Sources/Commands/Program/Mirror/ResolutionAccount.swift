@@ -1,10 +1,10 @@
-internal import Backup
-internal import CommandSupport
-internal import Mirror
-internal import Model
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Backup
+import CommandSupport
+import Mirror
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Counts or lists what a resolution does, and saves the files that lose.
 final class ResolutionAccount: ResolutionOutput {

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Mirror
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Mirror
+import Model
+import ReplicaControl
 
 /// `weed mirror resolve`.
 struct ResolveCommand: Previewable {

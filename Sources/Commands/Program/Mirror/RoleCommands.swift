@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Mirror
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Mirror
+import Model
+import ReplicaControl
 
 /// `weed mirror follow`.
 struct FollowCommand: Previewable {
@@ -23,7 +23,8 @@ struct FollowCommand: Previewable {
     private let isSeeded: Bool
 
     init(_ flags: FlagReader) {
-        (admin, peer) = (AdminFlags(flags, isDestructive: true), PeerFlag(flags))
+        admin = AdminFlags(flags, isDestructive: true)
+        peer = PeerFlag(flags)
         flags.advise(on: "maxLag", Period.advice)
         maxLag = flags.optional(
             "maxLag",
@@ -96,7 +97,8 @@ struct DetachCommand: Previewable {
     private let isConfirmed: Bool
 
     init(_ flags: FlagReader) {
-        (admin, isConfirmed) = (AdminFlags(flags, isDestructive: true), Confirmation.isGiven(flags))
+        admin = AdminFlags(flags, isDestructive: true)
+        isConfirmed = Confirmation.isGiven(flags)
     }
 
     private func shortfall(_ status: MirrorStatus, _ site: RemoteSite) -> String {

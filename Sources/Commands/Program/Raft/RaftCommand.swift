@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Master
-internal import Model
-internal import Raft
-internal import RaftLog
+import ClusterClient
+import CommandSupport
+import Flags
+import Master
+import Model
+import Raft
+import RaftLog
 
 /// `weed raft`: inspects, changes and recovers the masters' Raft cluster.
 enum RaftCommand {

@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Raft
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Raft
+import ReplicaControl
 
 extension RaftCommand {
     /// `weed raft list`: prints the masters that are members of the Raft cluster.

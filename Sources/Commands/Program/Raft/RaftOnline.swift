@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Raft
-internal import RaftNode
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Raft
+import RaftNode
 
 extension RaftCommand {
     /// Sends Raft admin requests to the running masters named by `-master`.

@@ -1,11 +1,11 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Master
-internal import Raft
-internal import RaftLog
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import Master
+import Raft
+import RaftLog
+import ReplicaControl
 
 extension RaftCommand {
     /// `weed raft status`.

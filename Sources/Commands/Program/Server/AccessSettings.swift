@@ -1,9 +1,9 @@
-internal import Access
-internal import ClusterClient
-internal import CommandSupport
-internal import Security
-internal import Sockets
-internal import Synchronization
+import Access
+import ClusterClient
+import CommandSupport
+import Security
+import Sockets
+import Synchronization
 
 /// Makes a server's access policy from its flags and `security.toml`, and keeps it current.
 final class AccessSettings: Sendable {
@@ -47,7 +47,8 @@ final class AccessSettings: Sendable {
     /// Validates settings, and returns a closure that applies them.
     func prepare(_ security: SecuritySettings) throws(SecurityError) -> () -> Void {
         try UnknownSettings(security).check()
-        let (flags, old) = (flags.withLock { $0 }, control.policy)
+        let flags = flags.withLock { $0 }
+        let old = control.policy
         var policy = AccessPolicy(whiteList: try flags.whiteList + Self.whiteList(security))
         policy.isInsecure = isInsecure
         policy.ownAddress = ownAddress

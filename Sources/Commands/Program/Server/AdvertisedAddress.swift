@@ -1,7 +1,7 @@
-internal import Flags
-internal import Glibc
-internal import Platform
-internal import Sockets
+import Flags
+import Glibc
+import Platform
+import Sockets
 
 /// The address that a server advertises to clients and peers.
 struct AdvertisedAddress: Sendable, Equatable {

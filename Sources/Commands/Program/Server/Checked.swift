@@ -1,11 +1,11 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Model
-internal import Raft
-internal import Sockets
-internal import Volume
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import Model
+import Raft
+import Sockets
+import Volume
 
 /// Validators for flag values, whose errors name the flag and the values that it accepts.
 enum Checked {

@@ -1,6 +1,6 @@
-internal import CommandSupport
-internal import Flags
-internal import Volume
+import CommandSupport
+import Flags
+import Volume
 
 /// The value of `-sync`, which determines when a write is acknowledged.
 enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {

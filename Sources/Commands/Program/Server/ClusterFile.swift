@@ -1,13 +1,13 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import FoundationEssentials
-internal import Glibc
-internal import Log
-internal import Model
-internal import PeerCalls
-internal import Platform
-internal import ReplicaControl
-internal import MasterClient
+import ClusterClient
+import CommandSupport
+import FoundationEssentials
+import Glibc
+import Log
+import Model
+import PeerCalls
+import Platform
+import ReplicaControl
+import MasterClient
 
 /// Persists the cluster's id, its masters and its role in a mirror in each data directory of a volume server.
 struct ClusterFile: Sendable {

@@ -1,8 +1,8 @@
-internal import Dispatch
-internal import Model
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Dispatch
+import Model
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Keeps the ``ClusterFile`` of a running server up to date, using one thread for each directory.
 ///

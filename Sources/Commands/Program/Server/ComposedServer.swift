@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Master
-internal import Volume
+import ClusterClient
+import CommandSupport
+import Log
+import Master
+import Volume
 
 /// Starts the services of a server command: a master, a volume server, or both.
 enum ComposedServer {

@@ -1,12 +1,12 @@
-internal import Bytes
-internal import ClusterClient
-internal import CommandSupport
-internal import HTTPClient
-internal import Model
-internal import Needles
-internal import Platform
-internal import Raft
-internal import Sockets
+import Bytes
+import ClusterClient
+import CommandSupport
+import HTTPClient
+import Model
+import Needles
+import Platform
+import Raft
+import Sockets
 
 /// Asks the masters which volumes this server's directories used to hold.
 ///
@@ -58,7 +58,8 @@ struct DirectoryHistoryQuery: Sendable {
     static func checkMasterDirectory(
         _ configuration: ServerConfiguration, loops: Loops
     ) async throws(CommandFailure) {
-        let (master, volume) = (configuration.master, configuration.volume)
+        let master = configuration.master
+        let volume = configuration.volume
         var store = StoreConfiguration(volume)
         guard !store.disk.exists(master.directory) else { return }
         let own = HostPort(host: configuration.process.address.host, port: volume.ports.http)

@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Model
-internal import Platform
-internal import RaftLog
+import ClusterClient
+import CommandSupport
+import Log
+import Model
+import Platform
+import RaftLog
 
 /// Keeps a master without its state from founding a second cluster beside its own data.
 ///

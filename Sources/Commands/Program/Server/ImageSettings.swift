@@ -1,5 +1,5 @@
-internal import CommandSupport
-internal import Flags
+import CommandSupport
+import Flags
 
 /// The unvalidated image processing flags of a volume server.
 struct ImageFlags: Sendable {

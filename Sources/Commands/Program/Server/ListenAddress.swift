@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Model
-internal import Platform
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Log
+import Model
+import Platform
+import Sockets
 
 /// Resolves the address that a server listens on, and checks it against the advertised address.
 struct ListenAddress: Sendable, Equatable {

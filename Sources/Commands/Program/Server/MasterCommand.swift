@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Platform
+import ClusterClient
+import CommandSupport
+import Flags
+import Platform
 
 /// `weed master`: a master in a process of its own.
 struct MasterCommand: Runnable, ServerRunnable {

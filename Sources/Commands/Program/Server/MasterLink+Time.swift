@@ -1,6 +1,6 @@
-internal import MasterClient
-internal import PeerCalls
-internal import ReplicaControl
+import MasterClient
+import PeerCalls
+import ReplicaControl
 
 extension MasterLink: TimeSource {
     func leaderTime() async -> StatedTime? { await remote.leaderTime() }

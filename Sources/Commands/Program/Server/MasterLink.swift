@@ -1,8 +1,8 @@
-internal import Model
-internal import MasterClient
-internal import PeerCalls
-internal import Synchronization
-internal import ReplicaControl
+import Model
+import MasterClient
+import PeerCalls
+import Synchronization
+import ReplicaControl
 
 /// A volume server's connection to the masters.
 ///

@@ -1,13 +1,13 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Master
-internal import MasterAPI
-internal import Model
-internal import Platform
-internal import Raft
-internal import RaftLog
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Log
+import Master
+import MasterAPI
+import Model
+import Platform
+import Raft
+import RaftLog
+import Sockets
 
 /// The running master of a server process, with its event loops and background tasks.
 struct MasterPart: Sendable {
@@ -186,7 +186,8 @@ extension MasterConfiguration {
     init(_ settings: MasterSettings, _ process: ProcessSettings) {
         self.init(directory: settings.directory)
         host = process.bind
-        (idleSeconds, proxies) = (process.idleSeconds, process.proxies)
+        idleSeconds = process.idleSeconds
+        proxies = process.proxies
         port = settings.ports.http
         advertisedHost = process.address.host
         isAdvertisedExplicitly = process.isAddressGiven
@@ -201,7 +202,8 @@ extension MasterConfiguration {
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds
         auditIntervalSeconds = settings.auditIntervalSeconds
-        (encodeAfterSeconds, encodeRatio) = (settings.encodeAfterSeconds, settings.encodeRatio)
+        encodeAfterSeconds = settings.encodeAfterSeconds
+        encodeRatio = settings.encodeRatio
         access = process.access.control
         disableHTTP = settings.isHTTPDisabled
         fileSizeLimit = settings.fileSizeLimit

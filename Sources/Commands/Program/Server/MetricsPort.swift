@@ -1,9 +1,9 @@
-internal import Bytes
-internal import ClusterClient
-internal import CommandSupport
-internal import HTTPServer
-internal import Log
-internal import Sockets
+import Bytes
+import ClusterClient
+import CommandSupport
+import HTTPServer
+import Log
+import Sockets
 
 /// Serves `/metrics` in the Prometheus text format on a dedicated port.
 struct MetricsPort: Sendable {

@@ -1,9 +1,9 @@
-internal import Bytes
-internal import ClusterClient
-internal import HTTPClient
-internal import Log
-internal import Model
-internal import Sockets
+import Bytes
+import ClusterClient
+import HTTPClient
+import Log
+import Model
+import Sockets
 
 /// Periodically pushes the metrics of a master or volume server to a Prometheus push gateway.
 struct MetricsPush: Sendable {

@@ -1,11 +1,11 @@
-internal import Access
-internal import CommandSupport
-internal import Glibc
-internal import HTTPServer
-internal import Metrics
-internal import Platform
-internal import Sockets
-internal import Synchronization
+import Access
+import CommandSupport
+import Glibc
+import HTTPServer
+import Metrics
+import Platform
+import Sockets
+import Synchronization
 
 /// Collects the metrics of the process and its components, which register as they start.
 final class MetricsSources: Sendable {
@@ -21,7 +21,8 @@ final class MetricsSources: Sendable {
     private let accessLog: AccessLog?
 
     init(access: AccessControl, accessLog: AccessLog?) {
-        (self.access, self.accessLog) = (access, accessLog)
+        self.access = access
+        self.accessLog = accessLog
     }
 
     /// Registers a component under the name that it has in SeaweedFS's metrics.

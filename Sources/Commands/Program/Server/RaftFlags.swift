@@ -1,5 +1,5 @@
-internal import Flags
-internal import Raft
+import Flags
+import Raft
 
 /// The flags for Raft timing, and for delaying the upgrade of the masters' state format.
 struct RaftFlags {

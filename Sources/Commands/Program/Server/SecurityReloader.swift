@@ -1,10 +1,10 @@
-internal import Access
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Platform
-internal import Security
-internal import Sockets
+import Access
+import CommandSupport
+import Flags
+import Log
+import Platform
+import Security
+import Sockets
 
 /// Reloads a server's security settings, and reports the outcome in the log, status and metrics.
 actor SecurityReloader {

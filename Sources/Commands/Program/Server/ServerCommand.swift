@@ -1,4 +1,4 @@
-internal import Flags
+import Flags
 
 /// `weed server`: a master and a volume server in one process.
 struct ServerCommand: Runnable, ServerRunnable {

@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import RaftLog
+import ClusterClient
+import CommandSupport
+import Model
+import RaftLog
 
 /// The validated settings of `weed server`.
 struct ServerConfiguration: Sendable {

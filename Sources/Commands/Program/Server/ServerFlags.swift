@@ -1,5 +1,5 @@
-internal import Flags
-internal import Volume
+import Flags
+import Volume
 
 /// Flags of every server.
 struct ProcessFlags {

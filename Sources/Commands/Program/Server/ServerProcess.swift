@@ -1,12 +1,12 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import HTTPServer
-internal import Log
-internal import Platform
-internal import Raft
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import HTTPServer
+import Log
+import Platform
+import Raft
+import Sockets
 
 /// The lifecycle of a server process: startup, readiness report, reloads and graceful shutdown.
 struct ServerProcess: Sendable {

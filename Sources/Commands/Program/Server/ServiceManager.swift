@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 
 /// Sends state notifications to systemd, for services with `Type=notify`.
 enum ServiceManager {

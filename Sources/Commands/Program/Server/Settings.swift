@@ -1,14 +1,14 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import HTTPServer
-internal import Model
-internal import Needles
-internal import Platform
-internal import Raft
-internal import Security
-internal import Sockets
-internal import Volume
+import ClusterClient
+import CommandSupport
+import Flags
+import HTTPServer
+import Model
+import Needles
+import Platform
+import Raft
+import Security
+import Sockets
+import Volume
 
 /// The validated settings common to all server commands.
 struct ProcessSettings: Sendable {

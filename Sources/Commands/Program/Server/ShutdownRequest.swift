@@ -1,7 +1,7 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Raft
-internal import Synchronization
+import ClusterClient
+import CommandSupport
+import Raft
+import Synchronization
 
 /// Signals a server's services to stop, either to exit or to restart within the same process.
 final class ShutdownRequest: Sendable {

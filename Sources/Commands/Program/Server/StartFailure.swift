@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import Master
-internal import Needles
-internal import RPC
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Glibc
+import Master
+import Needles
+import RPC
+import Sockets
 
 /// Converts start-up errors into messages and exit codes.
 enum StartFailure {

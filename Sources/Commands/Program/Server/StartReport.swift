@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import Platform
-internal import Security
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Model
+import Platform
+import Security
+import Sockets
 
 /// The input of the startup report; components that this process does not run are `nil`.
 struct StartFacts: Sendable {

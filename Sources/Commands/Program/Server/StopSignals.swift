@@ -1,8 +1,8 @@
-internal import CommandSupport
-internal import Dispatch
-internal import Glibc
-internal import Log
-internal import Synchronization
+import CommandSupport
+import Dispatch
+import Glibc
+import Log
+import Synchronization
 
 /// Handles a server's signals.
 ///

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Master
-internal import Platform
-internal import RaftLog
-internal import Synchronization
+import ClusterClient
+import CommandSupport
+import Log
+import Master
+import Platform
+import RaftLog
+import Synchronization
 
 /// The master of `weed server`, which is restarted in place when it fails.
 ///
@@ -39,7 +39,8 @@ final class SupervisedMaster: Sendable {
         }
         first = try await start(settings, context)
         part = Mutex(first)
-        var (settings, context) = (settings, context)
+        var settings = settings
+        var context = context
         // The volume server and the clients know the ports that were picked at the first start.
         settings.ports = (first.ports.http, first.ports.grpc)
         context.departure = nil
@@ -65,7 +66,8 @@ final class SupervisedMaster: Sendable {
     ) async {
         let logger = logger.countingRepeats()
         let checker = WorkerPool(name: "master-room", upTo: 1)
-        var (pause, startedAt) = (SupervisedMaster.firstPause, ContinuousClock.now)
+        var pause = SupervisedMaster.firstPause
+        var startedAt = ContinuousClock.now
         for await _ in failures {
             if .now - startedAt > SupervisedMaster.stableTime {
                 pause = SupervisedMaster.firstPause

@@ -1,5 +1,5 @@
-internal import Flags
-internal import Security
+import Flags
+import Security
 
 /// Detects security settings that neither weed nor a SeaweedFS program reads.
 ///

@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import ClusterCommands
-internal import Flags
-internal import Model
-internal import Needles
-internal import Platform
+import ClusterClient
+import ClusterCommands
+import Flags
+import Model
+import Needles
+import Platform
 
 /// `weed volume`: a volume server in a process of its own.
 struct VolumeCommand: Runnable, ServerRunnable {
@@ -50,7 +50,9 @@ struct VolumeCommand: Runnable, ServerRunnable {
     ///
     /// `values` holds the settings that `init` passes to `derive`, in that order.
     private static func masters(_ values: [String?]) -> String? {
-        let (peers, port, host) = (values[0], values[1], values[3] ?? values[4])
+        let peers = values[0]
+        let port = values[1]
+        let host = values[3] ?? values[4]
         if let peers, MasterList(argument: peers) != nil { return peers }
         guard values.prefix(4).contains(where: { $0 != nil }), let port = Int(port ?? "9333") else {
             return nil

@@ -1,6 +1,6 @@
-internal import CommandSupport
-internal import Platform
-internal import Needles
+import CommandSupport
+import Platform
+import Needles
 
 extension VolumeLimit {
     /// The limits that follow from the settings of the system; an unreadable setting sets none.

@@ -1,17 +1,17 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import HTTPServer
-internal import Log
-internal import Metrics
-internal import Model
-internal import Needles
-internal import MasterClient
-internal import PeerCalls
-internal import RPC
-internal import S3
-internal import Volume
-internal import VolumeAPI
+import ClusterClient
+import CommandSupport
+import Glibc
+import HTTPServer
+import Log
+import Metrics
+import Model
+import Needles
+import MasterClient
+import PeerCalls
+import RPC
+import S3
+import Volume
+import VolumeAPI
 
 /// The running volume server of a process, with its gRPC server, master link and background tasks.
 struct VolumePart: Sendable {
@@ -44,7 +44,8 @@ struct VolumePart: Sendable {
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
         prefix: String, volumeSizeLimit: UInt64? = nil
     ) async throws(CommandFailure) -> VolumePart {
-        let (began, bucket) = (ContinuousClock.now, try TierSettings.reloadingClient())
+        let began = ContinuousClock.now
+        let bucket = try TierSettings.reloadingClient()
         let channels = PeerChannels(loops: context.loops)
         let (link, writer) = try makeLink(settings, channels, context)
         do {

@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import FoundationEssentials
-internal import Glibc
-internal import ReplicaControl
-internal import Security
+import ClusterClient
+import CommandSupport
+import Flags
+import FoundationEssentials
+import Glibc
+import ReplicaControl
+import Security
 
 /// `weed config`: shows the value and the source of each setting of a server.
 enum ConfigCommand {

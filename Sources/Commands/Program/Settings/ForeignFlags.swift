@@ -1,4 +1,4 @@
-internal import Flags
+import Flags
 
 /// Declares the foreign flags: those of SeaweedFS that weed does not implement.
 ///

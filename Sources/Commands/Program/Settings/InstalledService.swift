@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Platform
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Platform
 
 /// The configuration of the servers that the package's systemd units run on this machine.
 struct InstalledService {
@@ -19,13 +19,17 @@ struct InstalledService {
     /// `cluster.toml` comes first, because the package installs `weed.toml` on every machine.
     init?(root: String = "/etc") throws(UsageError) {
         if let cluster = try InstalledService.load("\(root)/weed/cluster.toml") {
-            (commands, path, file) = (["master", "volume"], "\(root)/weed/cluster.toml", cluster)
+            commands = ["master", "volume"]
+            path = "\(root)/weed/cluster.toml"
+            file = cluster
             return
         }
         let variables = try InstalledService.load("\(root)/default/weed")
         let path = variables?["WEED_OPTIONS"]?.text ?? "\(root)/weed/weed.toml"
         guard let file = try InstalledService.load(path) else { return nil }
-        (commands, self.path, self.file) = (["server"], path, file)
+        commands = ["server"]
+        self.path = path
+        self.file = file
         for name in variables?.names ?? [] where name.hasPrefix("WEED_") {
             environment[name] = variables?[name]?.text
         }

@@ -1,8 +1,8 @@
-internal import Bytes
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Platform
+import Bytes
+import ClusterClient
+import CommandSupport
+import Flags
+import Platform
 
 /// `weed scaffold`: prints a template configuration file.
 struct ScaffoldCommand: Previewable {

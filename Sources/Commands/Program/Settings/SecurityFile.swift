@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import FoundationEssentials
-internal import Log
-internal import Platform
-internal import Security
+import ClusterClient
+import CommandSupport
+import Flags
+import FoundationEssentials
+import Log
+import Platform
+import Security
 
 /// Locates and loads the `security.toml` of this process.
 enum SecurityFile {

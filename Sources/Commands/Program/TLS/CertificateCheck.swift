@@ -1,5 +1,5 @@
-internal import Security
-internal import Sockets
+import Security
+import Sockets
 
 /// Predicts whether peers will accept this process's certificates.
 ///

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import Platform
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Glibc
+import Platform
+import Sockets
 
 /// The output directory of `weed certs`, which holds a certificate authority (CA).
 ///

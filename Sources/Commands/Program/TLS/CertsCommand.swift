@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Model
-internal import Platform
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Flags
+import Model
+import Platform
+import Sockets
 
 /// `weed certs`: certificates, keys and `security.toml` for a cluster.
 struct CertsCommand: Previewable {

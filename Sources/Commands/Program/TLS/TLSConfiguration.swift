@@ -1,9 +1,9 @@
-internal import CommandSupport
-internal import Model
-internal import Platform
-internal import RaftNode
-internal import Security
-internal import Sockets
+import CommandSupport
+import Model
+import Platform
+import RaftNode
+import Security
+import Sockets
 
 /// Derives the TLS options of each listener and client (``TLSEndpoint``) from `security.toml`.
 ///
@@ -179,9 +179,8 @@ struct TLSConfiguration {
     /// Returns `options` restricted to the TLS versions and cipher suites of the `tls` section.
     private func restricted(_ options: TLSOptions) throws(SecurityError) -> TLSOptions {
         var options = options
-        let (oldest, newest) = (
-            try minor("tls.min_version") ?? 2, try minor("tls.max_version") ?? 3
-        )
+        let oldest = try minor("tls.min_version") ?? 2
+        let newest = try minor("tls.max_version") ?? 3
         guard newest >= max(oldest, 2) else {
             throw settings.error("tls.max_version", "must be at least TLS 1.\(max(oldest, 2))")
         }
@@ -204,7 +203,8 @@ struct TLSConfiguration {
 
     /// Loads the certificate and key that the settings `<prefix>cert` and `<prefix>key` name.
     private func identity(_ prefix: String) throws(SecurityError) -> TLSIdentity? {
-        let (chain, key) = ("\(prefix)cert", "\(prefix)key")
+        let chain = "\(prefix)cert"
+        let key = "\(prefix)key"
         switch (try file(chain), try file(key)) {
         case (nil, nil): return nil
         case (let chain?, let key?): return TLSIdentity(chain: chain, key: key)

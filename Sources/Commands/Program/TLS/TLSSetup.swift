@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Log
-internal import Security
-internal import Sockets
-internal import Synchronization
+import ClusterClient
+import CommandSupport
+import Log
+import Security
+import Sockets
+import Synchronization
 
 /// Puts the TLS settings of this process into effect.
 enum TLSSetup {

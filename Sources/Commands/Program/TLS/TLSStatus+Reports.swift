@@ -1,8 +1,8 @@
-internal import CommandSupport
-internal import Metrics
-internal import Model
-internal import Platform
-internal import Sockets
+import CommandSupport
+import Metrics
+import Model
+import Platform
+import Sockets
 
 extension TLSStatus {
     /// The TLS lines of the startup report; empty if TLS is off.

@@ -1,9 +1,9 @@
-internal import AdminClient
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import Platform
-internal import S3
+import AdminClient
+import ClusterClient
+import CommandSupport
+import Model
+import Platform
+import S3
 
 /// The bases in the bucket, with the leader's verdict on each.
 struct BucketSurvey {
@@ -27,7 +27,8 @@ struct BucketSurvey {
     private let client: S3Client
 
     init(_ masters: MasterList) throws {
-        (self.masters, client) = (masters, try TierSettings.reloadingClient())
+        self.masters = masters
+        client = try TierSettings.reloadingClient()
         guard client.isConfigured else {
             throw CommandFailure.state(
                 "this command reaches the bucket by itself, but \(ObjectError.unconfigured), or use -config_dir"

@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Log
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Flags
+import Log
+import Model
+import ReplicaControl
 
 /// `weed tier`: the commands that work on the bucket itself.
 enum TierCommand {
@@ -60,9 +60,8 @@ enum TierCommand {
         let isConfirmed: Bool
 
         init(_ flags: FlagReader) {
-            (admin, isConfirmed) = (
-                AdminFlags(flags, isDestructive: true), Confirmation.isGiven(flags)
-            )
+            admin = AdminFlags(flags, isDestructive: true)
+            isConfirmed = Confirmation.isGiven(flags)
         }
 
         func preview(_ preview: Preview) throws {
@@ -76,9 +75,8 @@ enum TierCommand {
         func run() throws {
             let survey = try BucketSurvey(admin.masters)
             let rows = try survey.rows()
-            let (retired, unlisted) = (
-                rows.filter { $0.state == .retired }, rows.filter { $0.state == .unlisted }
-            )
+            let retired = rows.filter { $0.state == .retired }
+            let unlisted = rows.filter { $0.state == .unlisted }
             if !retired.isEmpty {
                 try Confirmation.ask("retired: \(amount(retired))", isGiven: isConfirmed)
             }

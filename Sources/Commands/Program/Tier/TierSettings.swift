@@ -1,9 +1,9 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Model
-internal import S3
-internal import Security
-internal import Sockets
+import ClusterClient
+import CommandSupport
+import Model
+import S3
+import Security
+import Sockets
 
 /// Reads the section `[tier]` of `security.toml`.
 ///
@@ -59,7 +59,8 @@ enum TierSettings {
 
     /// Returns a client that follows each reload of the settings.
     static func reloadingClient() throws(CommandFailure) -> S3Client {
-        let (monitor, client) = (try SecurityFile.monitor(), S3Client())
+        let monitor = try SecurityFile.monitor()
+        let client = S3Client()
         do {
             try monitor.subscribe("tier", files: { [$0["tier.ca"]].compactMap(\.self) }) {
                 settings in

@@ -1,12 +1,12 @@
-internal import AdminClient
-internal import ClusterClient
-internal import ClusterCommands
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import HTTPClient
-internal import Model
-internal import Sockets
+import AdminClient
+import ClusterClient
+import ClusterCommands
+import CommandSupport
+import Flags
+import Glibc
+import HTTPClient
+import Model
+import Sockets
 
 /// `weed benchmark`: measures writes and random reads, and verifies every byte that it reads.
 struct BenchmarkCommand: Previewable {

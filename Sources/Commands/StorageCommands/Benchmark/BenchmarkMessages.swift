@@ -1,8 +1,8 @@
-internal import Bytes
-internal import ClusterClient
-internal import HTTPClient
-internal import Model
-internal import Sockets
+import Bytes
+import ClusterClient
+import HTTPClient
+import Model
+import Sockets
 
 /// Serializes the benchmark's HTTP requests.
 enum Requests {

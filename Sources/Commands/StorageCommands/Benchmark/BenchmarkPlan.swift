@@ -1,7 +1,7 @@
-internal import Bytes
-internal import ClusterClient
-internal import Model
-internal import Synchronization
+import Bytes
+import ClusterClient
+import Model
+import Synchronization
 
 /// The parameters shared by all requests of a benchmark.
 struct BenchmarkPlan: Sendable {

@@ -1,8 +1,8 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import Model
-internal import ReplicaControl
+import ClusterClient
+import CommandSupport
+import Glibc
+import Model
+import ReplicaControl
 
 /// Formats the results of a benchmark as text or JSON.
 struct BenchmarkReport {

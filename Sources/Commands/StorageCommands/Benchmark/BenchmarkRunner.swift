@@ -1,10 +1,10 @@
-internal import ClusterClient
-internal import CommandSupport
-internal import Dispatch
-internal import HTTPClient
-internal import Model
-internal import Sockets
-internal import Synchronization
+import ClusterClient
+import CommandSupport
+import Dispatch
+import HTTPClient
+import Model
+import Sockets
+import Synchronization
 
 /// The measurements of one benchmark phase: writing, reading or deleting.
 struct PhaseResult: Sendable {
@@ -75,7 +75,8 @@ struct BenchmarkRunner {
     ) throws(CommandFailure) -> PhaseResult {
         let progress = PhaseProgress(total: total)
         let began = ContinuousClock.now
-        let (plan, http) = (plan, http)
+        let plan = plan
+        let http = http
         let parts = Mutex<[WorkerResult]>([])
         let running = DispatchGroup()
         for (index, loop) in loops.all.enumerated() {

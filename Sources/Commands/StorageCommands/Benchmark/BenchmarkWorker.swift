@@ -1,7 +1,7 @@
-internal import Bytes
-internal import HTTPClient
-internal import Model
-internal import Sockets
+import Bytes
+import HTTPClient
+import Model
+import Sockets
 
 /// Runs one event loop's share of the benchmark's connections, and is confined to that loop.
 final class BenchmarkWorkers {

@@ -1,11 +1,11 @@
-internal import Backup
-internal import ClusterClient
-internal import CommandSupport
-internal import Flags
-internal import Glibc
-internal import Model
-internal import Needles
-internal import Platform
+import Backup
+import ClusterClient
+import CommandSupport
+import Flags
+import Glibc
+import Model
+import Needles
+import Platform
 
 /// `weed export`: the files of volumes as a list, a tar archive or a directory.
 struct ExportCommand: Previewable {
@@ -139,7 +139,8 @@ struct ExportCommand: Previewable {
         let source = try openSource()
         var filter = Exporter.Filter()
         filter.skipsChunks = skipsChunks
-        (filter.newer, filter.limit) = (LocalTime.parse(newer) ?? 0, limit)
+        filter.newer = LocalTime.parse(newer) ?? 0
+        filter.limit = limit
         let format = try NameFormat(nameFormat)
         let result: Exporter.Output
         switch target {

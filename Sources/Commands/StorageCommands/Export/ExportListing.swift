@@ -1,11 +1,11 @@
-internal import Backup
-internal import Bytes
-internal import ClusterClient
-internal import CommandSupport
-internal import Glibc
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Backup
+import Bytes
+import ClusterClient
+import CommandSupport
+import Glibc
+import Model
+import Needles
+import ReplicaControl
 
 /// The file list that `weed export` prints, in SeaweedFS's columns or as JSON Lines.
 final class ExportListing: ExportList {

@@ -1,5 +1,5 @@
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// One write of the catalog.
 package enum CatalogChange: Sendable, Hashable {
@@ -158,7 +158,8 @@ package struct Catalog: Sendable, Hashable {
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
-        (volumeCount, replicaCount) = (0, 0)
+        volumeCount = 0
+        replicaCount = 0
         for number in volumePages {
             guard let old = pages[number] else { continue }
             let page = old.rewritten { row in
@@ -224,7 +225,8 @@ package struct Catalog: Sendable, Hashable {
 extension Catalog {
     /// The encoded pages by number, for a Raft snapshot; the bytes of rows are shared, not copied.
     package var encodedPages: [UInt64: [UInt8]] {
-        var (encoded, out) = (pages.bytes, RowWriter())
+        var encoded = pages.bytes
+        var out = RowWriter()
         for rule in rules.all { out.put(rule) }
         if !rules.isEmpty { encoded[Catalog.rulePage] = out.bytes }
         if site != SiteRecord() {

@@ -167,7 +167,8 @@ struct RowReader {
     }
 
     private mutating func number() throws(MasterCodingError) -> UInt64 {
-        var (value, shift): (UInt64, UInt64) = (0, 0)
+        var value: UInt64 = 0
+        var shift: UInt64 = 0
         while shift < 64 {
             let byte = try byte()
             value |= UInt64(byte & 0x7F) << shift
@@ -206,18 +207,24 @@ struct RowReader {
     }
 
     mutating func volume() throws(MasterCodingError) -> VolumeRow {
-        let (id, revision) = (try volumeID(), try number())
-        let (stage, mode, flags) = (try byte(), try byte(), try byte())
+        let id = try volumeID()
+        let revision = try number()
+        let stage = try byte()
+        let mode = try byte()
+        let flags = try byte()
         guard flags < 8 else { throw .invalidRow(at: position) }
         let replication = ReplicaPlacement(stored: try byte())
         let ttl = TimeToLive(stored: try byte(), try byte())
-        let (epoch, memberEpoch) = (try number(), try number())
-        let (collection, diskType) = (try text(), try text())
+        let epoch = try number()
+        let memberEpoch = try number()
+        let collection = try text()
+        let diskType = try text()
         let count = try count()
         var replicas: [CatalogReplica] = []
         replicas.reserveCapacity(count)
         while replicas.count < count {
-            let (directory, role) = (try place(), try byte())
+            let directory = try place()
+            let role = try byte()
             replicas.append(
                 CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
         }
@@ -233,14 +240,16 @@ struct RowReader {
 
     private mutating func encodings() throws(MasterCodingError) -> VolumeEncodings {
         var encodings = VolumeEncodings()
-        let (flags, domain) = (try byte(), try byte())
+        let flags = try byte()
+        let domain = try byte()
         guard flags < 8 else { throw .invalidRow(at: position) }
         encodings.domain = try checked(FailureDomain(rawValue: domain))
         encodings.wasConverted = flags & 2 != 0
         if flags & 1 != 0 { encodings.plainReplication = ReplicaPlacement(stored: try byte()) }
         if flags & 4 != 0 { encodings.decodedAt = try number() }
         for _ in 0..<(try count()) {
-            let (state, length) = (try byte(), try count())
+            let state = try byte()
+            let length = try count()
             guard state < 2 else { throw .invalidRow(at: position) }
             position += length
             let encoding = try checked(Encoding(bytes: Array(bytes[position - length..<position])))
@@ -252,16 +261,27 @@ struct RowReader {
     }
 
     mutating func directory() throws(MasterCodingError) -> DirectoryRow {
-        let (id, lastSeen) = (try place(), try number())
-        var (name, publicURL, grpcPort) = (try text(), "", UInt64(0))
-        if name.isEmpty { (publicURL, grpcPort, name) = (try text(), try number(), try text()) }
+        let id = try place()
+        let lastSeen = try number()
+        var name = try text()
+        var publicURL = ""
+        var grpcPort = UInt64(0)
+        if name.isEmpty {
+            publicURL = try text()
+            grpcPort = try number()
+            name = try text()
+        }
         let server = try text().split(
             separator: "\0" as Character, omittingEmptySubsequences: false)
         var row = DirectoryRow(name: name, serverID: String(server[0]), url: try text())
         row.unconvertedVolumes = server.dropFirst().compactMap { VolumeID($0) }
-        (row.publicURL, row.grpcPort) = (publicURL, try checked(UInt16(exactly: grpcPort)))
-        (row.id, row.lastSeen) = (id, lastSeen)
-        (row.path, row.dataCenter, row.rack) = (try text(), try text(), try text())
+        row.publicURL = publicURL
+        row.grpcPort = try checked(UInt16(exactly: grpcPort))
+        row.id = id
+        row.lastSeen = lastSeen
+        row.path = try text()
+        row.dataCenter = try text()
+        row.rack = try text()
         return row
     }
 
@@ -283,7 +303,8 @@ struct RowReader {
             position += 1
             let more = try byte()
             guard more & 127 == 1 else { throw .invalidRow(at: position) }
-            (rule.tierAfterSeconds, hasRatio) = (try number(), more & 128 != 0)
+            rule.tierAfterSeconds = try number()
+            hasRatio = more & 128 != 0
         }
         if hasRatio {
             let ratio = ShardRatio(data: Int(try byte()), parity: Int(try byte()))

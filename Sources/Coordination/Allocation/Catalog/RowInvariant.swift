@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// A rule that every change of a ``VolumeRow`` keeps.
 ///

@@ -35,7 +35,9 @@ struct RowPage: Sendable, Hashable {
     /// Returns a copy with `change` applied to each volume row, dropping rows where it returns
     /// `false`.
     func rewritten(_ change: (inout VolumeRow) -> Bool) -> RowPage {
-        var (page, input, out) = (RowPage(), reader(at: 0), RowWriter())
+        var page = RowPage()
+        var input = reader(at: 0)
+        var out = RowWriter()
         while !input.isAtEnd, var row = try? input.volume() {
             guard change(&row) else { continue }
             page.keys.append(UInt64(row.id))
@@ -91,7 +93,8 @@ struct RowPage: Sendable, Hashable {
 extension [UInt64] {
     /// Returns the index of the first element that is at least `key`; the array must be sorted.
     func position(from key: UInt64) -> Int {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if self[middle] < key { low = middle + 1 } else { high = middle }

@@ -24,7 +24,11 @@ package struct SiteRecord: Sendable, Hashable {
     init?(words: [UInt64]) {
         guard words.count >= 5, words[3] < 2, let state = SiteState(words: Array(words[5...]))
         else { return nil }
-        (self.state, syncedAt, baselineAt, promotedAt) = (state, words[0], words[1], words[2])
-        (isPlanned, maxLagSeconds) = (words[3] == 1, words[4])
+        self.state = state
+        syncedAt = words[0]
+        baselineAt = words[1]
+        promotedAt = words[2]
+        isPlanned = words[3] == 1
+        maxLagSeconds = words[4]
     }
 }

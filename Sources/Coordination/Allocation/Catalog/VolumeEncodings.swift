@@ -65,5 +65,8 @@ package struct VolumeEncodings: Sendable, Hashable {
     /// Forgets all encodings, so that no shard is deleted on the word of an outdated row.
     ///
     /// The leader then lists again those that members use.
-    package mutating func forget() { (listed, retired) = ([], []) }
+    package mutating func forget() {
+        listed = []
+        retired = []
+    }
 }

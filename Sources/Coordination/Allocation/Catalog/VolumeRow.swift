@@ -77,10 +77,18 @@ package struct VolumeRow: Sendable, Hashable {
         epoch: Epoch = 0, memberEpoch: Epoch = 0, isResizing: Bool = false,
         hasDiverged: Bool = false, replicas: [CatalogReplica] = []
     ) {
-        (self.id, self.collection, self.diskType) = (id, collection, diskType)
-        (self.replication, self.ttl, self.replicas) = (replication, ttl, replicas)
-        (self.stage, self.mode, self.epoch, self.memberEpoch) = (stage, mode, epoch, memberEpoch)
-        (self.isResizing, self.hasDiverged) = (isResizing, hasDiverged)
+        self.id = id
+        self.collection = collection
+        self.diskType = diskType
+        self.replication = replication
+        self.ttl = ttl
+        self.replicas = replicas
+        self.stage = stage
+        self.mode = mode
+        self.epoch = epoch
+        self.memberEpoch = memberEpoch
+        self.isResizing = isResizing
+        self.hasDiverged = hasDiverged
     }
 
     package init(_ info: VolumeInfo, stage: Stage, mode: VolumeMode, members: [DirectoryID] = []) {
@@ -130,13 +138,16 @@ extension VolumeRow {
         self.init(info, stage: .creating, mode: directories.count > 1 ? .compatibility : .single)
         expectCopy(in: Array(directories.joined()))
         guard let deleted else { return }
-        (revision, epoch, memberEpoch) = (deleted.revision, deleted.epoch, deleted.memberEpoch)
+        revision = deleted.revision
+        epoch = deleted.epoch
+        memberEpoch = deleted.memberEpoch
         encodings.retired = deleted.encodings.retired
     }
 
     /// Ends a creation; the replicas are empty and so equal, which lets them begin with epochs.
     package mutating func completeCreation(members: [DirectoryID], canFence: Bool) {
-        (replicas, stage) = (members.map { CatalogReplica($0, .member) }, .established)
+        replicas = members.map { CatalogReplica($0, .member) }
+        stage = .established
         if canFence, members.count > 1 { mode = .epochs }
     }
 
@@ -151,7 +162,8 @@ extension VolumeRow {
         self.init(info, stage: .adopting, mode: .compatibility, members: members)
         self.epoch = epoch
         if replication.copies == 1, self.members.count == 1 {
-            (stage, mode) = (.established, .single)
+            stage = .established
+            mode = .single
         }
     }
 
@@ -162,7 +174,10 @@ extension VolumeRow {
     package mutating func restartAdoption() {
         encodings.forget()
         replicas.removeAll { $0.role != .member && $0.role != .retired }
-        (stage, mode, isResizing, hasDiverged) = (.adopting, .compatibility, false, false)
+        stage = .adopting
+        mode = .compatibility
+        isResizing = false
+        hasDiverged = false
     }
 
     /// Stops making every reported replica a member, and unlists those that appear to be `stale`.
@@ -173,7 +188,9 @@ extension VolumeRow {
 
     /// Begins to build a replica from SeaweedFS's shards, for which `encoding` stands.
     package mutating func beginConversion(from encoding: Encoding) {
-        (stage, replicas, encodings.wasConverted) = (.converting, [], true)
+        stage = .converting
+        replicas = []
+        encodings.wasConverted = true
         encodings.list(encoding, isReady: false)
     }
 
@@ -183,7 +200,10 @@ extension VolumeRow {
     ) {
         for directory in directories { self[directory] = nil }
         self[member] = .member
-        (self.replication, stage, mode, hasDiverged) = (replication, .established, .single, false)
+        self.replication = replication
+        stage = .established
+        mode = .single
+        hasDiverged = false
         isResizing = replication.copies > 1
         endEpoch()
     }
@@ -211,7 +231,8 @@ extension VolumeRow {
 
     /// Moves a row from a backup past the `newest` epoch that replicas know.
     package mutating func catchUp(past newest: Epoch) {
-        (epoch, memberEpoch) = (newest + 1, newest + 1)
+        epoch = newest + 1
+        memberEpoch = newest + 1
         encodings.forget()
     }
 
@@ -220,7 +241,8 @@ extension VolumeRow {
 
     /// Records that the members differ for no known reason, so that none is overwritten.
     package mutating func recordDivergence() {
-        (mode, hasDiverged) = (.compatibility, true)
+        mode = .compatibility
+        hasDiverged = true
         endEpoch()
     }
 
@@ -257,7 +279,10 @@ extension VolumeRow {
         for directory in absorbed { self[directory] = .excluded }
         replication = setting ?? replication
         isResizing = (isResizing || setting != nil) && new.count < replication.copies
-        (self.mode, memberEpoch, stage, hasDiverged) = (mode, epoch, .established, false)
+        self.mode = mode
+        memberEpoch = epoch
+        stage = .established
+        hasDiverged = false
     }
 
     /// Changes the members or their setting in compatibility mode.
@@ -269,14 +294,19 @@ extension VolumeRow {
         // would make it a member again.
         if !dropped.isEmpty { completeAdoption(without: dropped) }
         if let added { self[added] = .member }
-        if let setting { (replication, isResizing) = (setting, members.count < setting.copies) }
-        (mode, self.hasDiverged) = (.compatibility, self.hasDiverged || hasDiverged)
+        if let setting {
+            replication = setting
+            isResizing = members.count < setting.copies
+        }
+        mode = .compatibility
+        self.hasDiverged = self.hasDiverged || hasDiverged
         endEpoch()
     }
 
     /// Makes a replica a member without reconciling it, which only compatibility mode allows.
     package mutating func admit(_ directory: DirectoryID) {
-        (self[directory], mode) = (.member, .compatibility)
+        self[directory] = .member
+        mode = .compatibility
     }
 
     /// Follows a member or an excluded replica whose files were moved within its server.
@@ -309,7 +339,8 @@ extension VolumeRow {
 
     /// Drops a member that cannot come back, so that its replacement needs no repair delay.
     package mutating func expel(_ member: DirectoryID, isStale: Bool) {
-        (self[member], isResizing) = (isStale ? .excluded : nil, true)
+        self[member] = isStale ? .excluded : nil
+        isResizing = true
         endEpoch()
     }
 
@@ -318,9 +349,12 @@ extension VolumeRow {
     /// The other replicas may be newer. They become unlisted, and so are kept while they have
     /// changes that this one lacks.
     package mutating func accept(_ directory: DirectoryID, replication: ReplicaPlacement) {
-        (replicas, stage) = ([CatalogReplica(directory, .member)], .established)
-        (mode, hasDiverged) = (replication.copies == 1 ? .single : .compatibility, false)
-        (self.replication, isResizing) = (replication, replication.copies > 1)
+        replicas = [CatalogReplica(directory, .member)]
+        stage = .established
+        mode = replication.copies == 1 ? .single : .compatibility
+        hasDiverged = false
+        self.replication = replication
+        isResizing = replication.copies > 1
         endEpoch()
     }
 
@@ -330,7 +364,8 @@ extension VolumeRow {
     /// the new replica, and it needs its base for a merge.
     package mutating func beginSalvage() {
         unlistFormerMembers()
-        (encodings.listed, mode) = ([], .compatibility)
+        encodings.listed = []
+        mode = .compatibility
         endEpoch()
     }
 

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Decides whether the copy of a volume may begin, or has to wait for room that steps will free.
 ///

@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// The volumes that are being copied into the cluster, and those whose copy has recently ended.
 ///

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// What the settings of a cluster make of the volumes that arrive in it.
 struct ArrivalSettings: Sendable {

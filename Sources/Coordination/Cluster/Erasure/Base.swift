@@ -1,5 +1,5 @@
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// The state of the data that thin replicas read from, wherever that is stored.
 package struct Base: Sendable {
@@ -20,10 +20,11 @@ package struct Base: Sendable {
         self.encoding = encoding
         guard encoding.kind == .objects else {
             let shards = ShardSet(encoding, among: set.shards)
-            (self.shards, fault) = (shards, nil)
-            (isComplete, isReadable, isDoubtful) = (
-                shards.isComplete, shards.isReadable, shards.hasTooFewIntact
-            )
+            self.shards = shards
+            fault = nil
+            isComplete = shards.isComplete
+            isReadable = shards.isReadable
+            isDoubtful = shards.hasTooFewIntact
             return
         }
         // The masters have no keys, so the word of the replicas takes the place of the shards' heartbeats.
@@ -34,10 +35,11 @@ package struct Base: Sendable {
         let faults = readers.compactMap { reader in
             reader.status?.objectFault.map { (reader.server.url, $0) }
         }
-        (shards, fault) = (nil, faults.max { $0.1.code < $1.1.code })
-        (isComplete, isReadable, isDoubtful) = (
-            faults.isEmpty, faults.isEmpty && !readers.isEmpty, faults.contains(where: \.1.isLoss)
-        )
+        shards = nil
+        fault = faults.max { $0.1.code < $1.1.code }
+        isComplete = faults.isEmpty
+        isReadable = faults.isEmpty && !readers.isEmpty
+        isDoubtful = faults.contains(where: \.1.isLoss)
     }
 
     /// Whether members should rather use another base; an outage of the store is no reason for that.

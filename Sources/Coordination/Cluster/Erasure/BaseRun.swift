@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Executes the steps that write and verify a base, in shards or in the object store.
 struct BaseRun: Sendable {

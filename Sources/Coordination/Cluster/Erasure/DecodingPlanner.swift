@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Plans the job that turns an encoded volume into a plain one.
 struct DecodingPlanner<Map: ClusterMap> {
@@ -64,7 +64,8 @@ struct DecodingPlanner<Map: ClusterMap> {
     private func moveToOtherServer(beside sites: [RewriteSite], _ rewrites: RewritePlanner<Map>)
         throws(Obstacle) -> Job
     {
-        let (held, others) = (sites.map(\.server.location), rewrites.otherServers)
+        let held = sites.map(\.server.location)
+        let others = rewrites.otherServers
         let all = held + others.map(\.server.location)
         let main = all.filter { replication.fit(all, main: $0) == replication.copies }
             .max { replication.fit(held, main: $0) < replication.fit(held, main: $1) }

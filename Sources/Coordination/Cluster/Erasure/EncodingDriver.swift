@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// What is left to do after an encode, a vacuum, a decode or a conversion, in the order of the work.
 ///
@@ -55,13 +55,13 @@ struct EncodingDriver<Map: ClusterMap> {
         var change = MemberChange()
         if row.encodings.plainReplication == nil {
             // Masters that were lost may have known a larger domain than this row does.
-            let (asked, protection) = (FailureDomain(row.replication), base.protection)
+            let asked = FailureDomain(row.replication)
+            let protection = base.protection
             let survived = FailureDomain.allCases.last {
                 $0 <= asked && protection.survivesLoss(of: $0)
             }
-            (change.transition, change.domain) = (
-                .toEncoded, max(row.encodings.domain, survived ?? .server)
-            )
+            change.transition = .toEncoded
+            change.domain = max(row.encodings.domain, survived ?? .server)
         }
         let placement = ShardPlacement(base, change.domain ?? row.encodings.domain)
         change.replication = ThinReplicaPlanner(planner: planner, set: set).setting(for: placement)

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Plans the requests that encode a volume or concern an encoded one, and their later parts.
 struct EncodingPlanner<Map: ClusterMap> {
@@ -48,9 +48,8 @@ struct EncodingPlanner<Map: ClusterMap> {
             steps = [.plan(.completion)]
         }
         var job = Job(.encode, set, steps, load: steps.isEmpty ? .light : .compaction)
-        (job.ratio, job.remark) = (
-            present, steps.isEmpty ? "it is already encoded as \(present)" : warning ?? ""
-        )
+        job.ratio = present
+        job.remark = steps.isEmpty ? "it is already encoded as \(present)" : warning ?? ""
         return job
     }
 
@@ -85,7 +84,9 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard site.isInPlace, let source = site.member else {
             var job = rewrites.move(
                 to: site, spare: members, .encode, then: .encoding(ratio, domain))
-            (job.ratio, job.diskBytes, job.remark) = (ratio, diskBytes, forecast.warning ?? "")
+            job.ratio = ratio
+            job.diskBytes = diskBytes
+            job.remark = forecast.warning ?? ""
             return job
         }
         let others = members.filter { $0.directory != source.directory }
@@ -97,11 +98,13 @@ struct EncodingPlanner<Map: ClusterMap> {
             ] + ([source] + others).map { .rebase($0.directory, .written) }
         var job = Job(.encode, set, [.prepare, .heal] + steps.map(Step.erasure), load: .compaction)
         job.steps.append(.plan(domain == nil ? .completion : .protection))
-        (job.bytes, job.ratio, job.shards) = (
-            source.liveSize, ratio, layout.targets.map(\.location)
-        )
+        job.bytes = source.liveSize
+        job.ratio = ratio
+        job.shards = layout.targets.map(\.location)
         job.claims = [site.claim] + shardPlanner.claims(layout.targets, ratio, bytes: job.bytes)
-        (job.replication, job.diskBytes, job.remark) = (setting, diskBytes, forecast.warning ?? "")
+        job.replication = setting
+        job.diskBytes = diskBytes
+        job.remark = forecast.warning ?? ""
         return job
     }
 

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 extension ObservedReplica {
     /// The encoding that a thin replica reads from.
@@ -35,7 +35,8 @@ extension VolumeRow {
         guard let goal = goals.max(by: { $0.domain < $1.domain }),
             encodings.goal.map({ $0.domain < goal.domain }) ?? true
         else { return }
-        (encodings.domain, encodings.plainReplication) = (goal.domain, goal.plainReplication)
+        encodings.domain = goal.domain
+        encodings.plainReplication = goal.plainReplication
     }
 
     /// Forgets the encodings that `members` do not use, so that their shards become unlisted.

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The part of ``Checker`` that keeps shards complete and well placed, and finishes or undoes
 /// interrupted encodes, decodes and conversions.

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Executes the steps that ``ExtractionPlanner`` plans.
 struct Extraction {
@@ -51,7 +51,8 @@ struct Extraction {
     // MARK: Extracting
 
     func run(on key: ServerKey, acceptsLoss: Bool) async throws(StepError) {
-        let (set, target) = (try job.currentShards(), try job.server(key))
+        let set = try job.currentShards()
+        let target = try job.server(key)
         guard set.members.isEmpty else { throw changed }
         guard var encoding = set.frozenEncoding else { return try await salvage(set, on: target) }
         let ratio = try job.environment.withState { _, map, _ in

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Plans the jobs that build a replica from shards alone.
 ///
@@ -13,7 +13,8 @@ struct ExtractionPlanner<Map: ClusterMap> {
     private var map: Map { planner.map }
 
     init(planner: Planner<Map>, set: ReplicaSet) {
-        (self.planner, self.set) = (planner, set)
+        self.planner = planner
+        self.set = set
         holders = planner.map.unconvertedHolders(of: set.id)
     }
 
@@ -58,7 +59,9 @@ struct ExtractionPlanner<Map: ClusterMap> {
             var job = try conversion(force: force)
             let layout = try ShardPlanner(planner: planner, set: set).layout(
                 ratio, domain, bytes: job.bytes)
-            (job.kind, job.ratio, job.shards) = (.encode, ratio, layout.targets.map(\.location))
+            job.kind = .encode
+            job.ratio = ratio
+            job.shards = layout.targets.map(\.location)
             job.steps.append(.plan(.encoding(ratio, domain)))
             return job
         case .decode(let force):
@@ -122,7 +125,8 @@ struct ExtractionPlanner<Map: ClusterMap> {
         try planner.requireErasureCoding()
         try requireCurrentHolders()
         let present = holders.filter { !$0.server.isSilent }
-        let (count, ratio) = (presentShards, holders.ratio)
+        let count = presentShards
+        let ratio = holders.ratio
         guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
         guard count >= (force ? 1 : ratio.total) else {
             throw Obstacle(
@@ -183,9 +187,8 @@ struct ExtractionPlanner<Map: ClusterMap> {
     private func extraction(
         _ kind: Job.Kind, bytes: UInt64, on chosen: ConnectedServer?, acceptsLoss: Bool
     ) throws(Obstacle) -> Job {
-        let (type, failed) = (
-            set.row.diskType, planner.scheduler.notes[set.id]?.failedTargets ?? []
-        )
+        let type = set.row.diskType
+        let failed = planner.scheduler.notes[set.id]?.failedTargets ?? []
         let near = set.shards.map(\.server.key)
         func rank(_ server: ConnectedServer) -> (Int, Int, Double) {
             (
@@ -209,7 +212,9 @@ struct ExtractionPlanner<Map: ClusterMap> {
         }
         let step = ErasureStep.extract(on: target.key, acceptsLoss: acceptsLoss)
         var job = Job(kind, set, [.erasure(step)], load: .compaction)
-        (job.target, job.servers, job.bytes) = (target, [target.key], bytes)
+        job.target = target
+        job.servers = [target.key]
+        job.bytes = bytes
         job.claims = [RoomClaim(bytes, on: target.key, for: set)]
         return job
     }

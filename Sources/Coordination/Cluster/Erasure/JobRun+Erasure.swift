@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Passes each erasure step to the type that executes it, and keeps what later steps need.
 extension JobRun {
@@ -9,7 +9,8 @@ extension JobRun {
         if case .rebase(_, let base) = step, base != .full(acceptsLoss: true) {
             try await renewEpochBeforeCompaction()
         }
-        let (base, shards) = (BaseRun(self), ShardRun(self))
+        let base = BaseRun(self)
+        let shards = ShardRun(self)
         switch step {
         case .write(let source, let ratio, let domain, let targets):
             written = try await base.write(from: source, ratio, domain, to: targets)
@@ -63,12 +64,14 @@ extension JobRun {
         case .success(nil): return []
         case .success(let part?):
             updateJob { job in
-                (job.source, job.target, job.directories) = (
-                    part.source, part.target, part.directories
-                )
+                job.source = part.source
+                job.target = part.target
+                job.directories = part.directories
                 job.replication = part.replication ?? job.replication
                 guard !part.shards.isEmpty else { return }
-                (job.ratio, job.shards, job.bytes) = (part.ratio, part.shards, part.bytes)
+                job.ratio = part.ratio
+                job.shards = part.shards
+                job.bytes = part.bytes
             }
             return part.steps
         }

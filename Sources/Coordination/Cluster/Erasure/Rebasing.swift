@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Switches one member to another base.
 struct Rebasing {

@@ -1,6 +1,6 @@
-internal import ReplicaControl
-internal import Allocation
-internal import Model
+import ReplicaControl
+import Allocation
+import Model
 
 /// Where the shards of an encoding are, and where further ones should go.
 ///
@@ -109,7 +109,8 @@ struct ShardPlacement {
     private func adding(_ shards: Int, on candidates: [Candidate], limiting levels: [Level])
         -> ShardPlacement
     {
-        var (result, candidates) = (self, candidates.filter { $0.room > 0 })
+        var result = self
+        var candidates = candidates.filter { $0.room > 0 }
         for _ in 0..<shards {
             let ranks = candidates.map { result.rank(of: $0, limiting: levels) }
             guard let index = ranks.indices.min(by: { ranks[$0] < ranks[$1] }) else { break }
@@ -131,7 +132,8 @@ struct ShardPlacement {
     }
 
     private func rank(of candidate: Candidate, limiting levels: [Level]) -> Rank {
-        let (server, own) = (candidate.server, count(\.server, candidate.server))
+        let server = candidate.server
+        let own = count(\.server, candidate.server)
         let needsMove = own < candidate.held ? 0 : 1
         return Rank(
             limits: (

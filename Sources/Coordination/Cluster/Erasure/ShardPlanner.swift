@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Chooses the servers for a volume's shards, and plans the jobs that rebuild and move them.
 struct ShardPlanner<Map: ClusterMap> {
@@ -149,7 +149,8 @@ struct ShardPlanner<Map: ClusterMap> {
     private func tooFewPlaces(for ratio: ShardRatio, _ asked: FailureDomain?, bytes: UInt64)
         -> Obstacle
     {
-        let (domain, needed) = (asked ?? domain, (ratio.total + ratio.parity - 1) / ratio.parity)
+        let domain = asked ?? domain
+        let needed = (ratio.total + ratio.parity - 1) / ratio.parity
         let advice =
             fittingRatio(domain, bytes: bytes).map { "use -shards=\($0), or add \(domain.noun)s" }
             ?? "add \(domain.noun)s" + (needed > 3 ? "; -shards=4+2 needs 3" : "")
@@ -164,7 +165,8 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Plans to write the given shards again, even where they break the placement rule.
     func rebuild(_ numbers: [Int], of shards: ShardSet) throws(Obstacle) -> Job {
-        let (ratio, bytes) = (shards.ratio, shards.encoding.baseSize)
+        let ratio = shards.ratio
+        let bytes = shards.encoding.baseSize
         try requireReadable(shards)
         var placement = placement(of: shards)
         var targets: [ShardTarget] = []
@@ -204,8 +206,10 @@ struct ShardPlanner<Map: ClusterMap> {
     private func job(_ kind: Job.Kind, _ shards: ShardSet, writing targets: [ShardTarget]) -> Job {
         let encoding = shards.encoding
         var job = Job(kind, set, [.erasure(.rebuild(encoding.id, targets))], load: .transfer)
-        (job.ratio, job.shards) = (shards.ratio, targets.map(\.location))
-        (job.bytes, job.servers) = (encoding.baseSize, Set(targets.map(\.server)).sorted())
+        job.ratio = shards.ratio
+        job.shards = targets.map(\.location)
+        job.bytes = encoding.baseSize
+        job.servers = Set(targets.map(\.server)).sorted()
         job.claims = claims(targets, shards.ratio, bytes: encoding.baseSize)
         return job
     }
@@ -236,7 +240,8 @@ struct ShardPlanner<Map: ClusterMap> {
             moves = moves.filter { $1.server == moves[0].1.server }
         }
         var job = job(kind, shards, writing: moves.map(\.1))
-        (job.source, job.target) = (moves[0].0.server, map.server(moves[0].1.server))
+        job.source = moves[0].0.server
+        job.target = map.server(moves[0].1.server)
         // Within one server, the new copy replaces the old one.
         for (shard, target) in moves where target.server != shard.server.key {
             job.steps.append(
@@ -248,7 +253,8 @@ struct ShardPlanner<Map: ClusterMap> {
     }
 
     private func crowding(of shards: ShardSet) -> Obstacle {
-        let (ratio, noun) = (shards.ratio, set.row.encodings.domain.noun)
+        let ratio = shards.ratio
+        let noun = set.row.encodings.domain.noun
         return obstacle(
             "no \(noun) may have more than \(ratio.parity) of its \(ratio) shards, and no other "
                 + "\(noun) can take one: add one", ratio, bytes: shards.encoding.baseSize)
@@ -274,7 +280,8 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Returns the strongest placement that the servers allow for existing shards.
     func ideal(for shards: ShardSet, _ domain: FailureDomain) -> ShardPlacement {
-        let (present, encoding) = (placement(of: shards), shards.encoding)
+        let present = placement(of: shards)
+        let encoding = shards.encoding
         func place(on pool: [ShardPlacement.Candidate]) -> ShardPlacement {
             var ideal = ShardPlacement(shards.ratio, domain)
             _ = ideal.place(present.kept.map(\.number), on: pool)
@@ -333,7 +340,8 @@ struct ShardPlanner<Map: ClusterMap> {
             throw crowding(of: shards)
         }
         // A shard stays if its server has a place in the ideal; the others take the places left.
-        var (vacant, surplus) = (ideal.holders, [ObservedShard]())
+        var vacant = ideal.holders
+        var surplus = [ObservedShard]()
         for shard in present.kept {
             if let place = vacant.firstIndex(where: { $0.key == shard.server.key }) {
                 vacant.remove(at: place)
@@ -354,9 +362,9 @@ struct ShardPlanner<Map: ClusterMap> {
 
     /// Returns whether the mere numbers of servers and hosts allow more, which is quick to tell.
     private func mayBeStronger(_ placement: ShardPlacement) -> Bool {
-        let (protection, ratio, servers) = (
-            placement.protection, placement.ratio, map.connectedServers
-        )
+        let protection = placement.protection
+        let ratio = placement.ratio
+        let servers = map.connectedServers
         return protection.servers < Protection.limit(of: ratio, over: servers.count)
             || protection.hosts < protection.servers
                 && protection.hosts

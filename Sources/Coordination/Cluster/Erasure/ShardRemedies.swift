@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The part of ``Remedies`` for issues with shards.
 ///
@@ -12,7 +12,9 @@ struct ShardRemedies<Map: ClusterMap> {
     private let set: ReplicaSet
 
     init(_ planner: Planner<Map>, _ volume: VolumeHealth) {
-        (self.planner, self.volume, self.set) = (planner, volume, volume.set)
+        self.planner = planner
+        self.volume = volume
+        self.set = volume.set
     }
 
     /// Returns the command that resolves an issue, or `nil` if there is nothing to run.

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Executes the steps that rebuild, verify and delete shards.
 struct ShardRun: Sendable {
@@ -18,9 +18,15 @@ struct ShardRun: Sendable {
         switch operation {
         case .write, .extract:
             var size: UInt64 = 0
-            job.updateJob { ($0.copied, size) = (0, $0.bytes) }
+            job.updateJob {
+                $0.copied = 0
+                size = $0.bytes
+            }
             return try await job.call(.shards(operation), on: server) { [job, total = size] bytes in
-                job.updateJob { ($0.copied, $0.bytes) = (bytes, max($0.bytes, bytes)) }
+                job.updateJob {
+                    $0.copied = bytes
+                    $0.bytes = max($0.bytes, bytes)
+                }
                 job.report(bytes, of: total, on: server.key)
             }.shards
         default: return try await job.call(.shards(operation), on: server).shards

@@ -1,4 +1,4 @@
-internal import Allocation
+import Allocation
 package import Model
 package import ReplicaControl
 
@@ -36,7 +36,8 @@ package struct ShardSet: Sendable {
 
     package init(_ encoding: Encoding, among shards: [ObservedShard]) {
         guard let ratio = encoding.ratio else { preconditionFailure("objects have no shards") }
-        (self.encoding, self.ratio) = (encoding, ratio)
+        self.encoding = encoding
+        self.ratio = ratio
         copies = shards.filter { $0.encoding == encoding.id && !$0.server.isSilent }
         intact = copies.filter { $0.status.isIntact(in: encoding) }
     }

@@ -1,6 +1,6 @@
 package import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// The progress of draining a server or directory, and anything that blocks its removal.
 package struct DrainHealth: Sendable {
@@ -92,10 +92,8 @@ package struct DrainHealth: Sendable {
             let servers = map.connectedServers.filter { $0.diskTypes.contains(type) }
             let left = servers.count { !map.isDrained($0) }
             return ratios.compactMap { ratio in
-                let (before, after) = (
-                    Protection.limit(of: ratio, over: servers.count),
-                    Protection.limit(of: ratio, over: left)
-                )
+                let before = Protection.limit(of: ratio, over: servers.count)
+                let after = Protection.limit(of: ratio, over: left)
                 guard after < before, after > 0 else { return nil }
                 return
                     "on the remaining \(left) servers, \(ratio) volumes survive the loss of at most "

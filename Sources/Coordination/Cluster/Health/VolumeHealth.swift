@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import Platform
+import Platform
 package import ReplicaControl
 
 /// The health issues of one volume: how its reported replicas differ from the catalog.
@@ -116,7 +116,8 @@ package struct VolumeHealth: Sendable {
     }
 
     private mutating func checkMember(_ member: ObservedReplica) {
-        let (info, row) = (member.info, set.row)
+        let info = member.info
+        let row = set.row
         if let status = member.status {
             if status.damagedFiles > 0 { add(.damaged, member, count: UInt64(status.damagedFiles)) }
             if let fault = status.objectFault, fault != .unchecked {

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Chooses the volumes that take their rule's move before their time, because their disk is filling.
 ///
@@ -27,12 +27,15 @@ package struct EarlyMoves: Sendable {
 
     /// Chooses anew for the next servers, and returns the volumes that were not chosen before.
     mutating func survey(_ planner: Planner<some ClusterMap>) -> [VolumeID] {
-        let (map, now) = (planner.map, planner.conditions.now)
+        let map = planner.map
+        let now = planner.conditions.now
         chosenAt = chosenAt.filter { now - $0.value < Self.memory }
         chosen = chosen.filter { chosenAt[$0.key] != nil }
-        let (targets, hasTier) = (map.catalog.rules.moveTargets, map.catalog.rules.hasTierStep)
+        let targets = map.catalog.rules.moveTargets
+        let hasTier = map.catalog.rules.hasTierStep
         guard !planner.conditions.isWarmingUp, hasTier || !targets.isEmpty else { return [] }
-        var (added, examined) = ([VolumeID](), 0)
+        var added = [VolumeID]()
+        var examined = 0
         for server in map.connectedServers where server.key >= nextServer {
             guard examined < Self.surveyLimit else {
                 nextServer = server.key
@@ -66,7 +69,9 @@ package struct EarlyMoves: Sendable {
                 && replica.info.files > 0
                 && step(replica) != nil
         }.sorted { ($0.info.modifiedAtSecond, $0.info.id) < ($1.info.modifiedAtSecond, $1.info.id) }
-        var (ids, excess, failures) = ([(VolumeID, Job.Kind)](), disk.excess, 0)
+        var ids = [(VolumeID, Job.Kind)]()
+        var excess = disk.excess
+        var failures = 0
         for replica in candidates where excess > 0 && failures < attemptLimit {
             // A small volume frees next to nothing, and its successor would have to leave at once too.
             guard let kind = step(replica), let set = ReplicaSet(replica.info.id, in: planner.map),

@@ -1,7 +1,7 @@
-internal import Allocation
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import Allocation
+import Model
+import Platform
+import ReplicaControl
 
 /// Decides what a volume is due for by its age: a move to another disk type, an encoding, and the tier.
 ///
@@ -26,7 +26,8 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Uses the rule that applies to the volume, unless a dry run gives another.
     init(planner: Planner<Map>, set: ReplicaSet, rule: CollectionRule? = nil) {
-        (self.planner, self.set) = (planner, set)
+        self.planner = planner
+        self.set = set
         self.rule = rule ?? planner.map.catalog.rules.rule(for: set.row.collection)
     }
 
@@ -71,7 +72,8 @@ struct LifeCycle<Map: ClusterMap> {
 
     var dueStep: DueStep? {
         guard !isArriving else { return nil }
-        let (set, quiet) = (self.set, planner.scheduler.settings.encodeAfter)
+        let set = self.set
+        let quiet = planner.scheduler.settings.encodeAfter
         // A volume that is old enough skips the earlier steps, which may lack room.
         if awaitsTier, !isHalfMoved,
             isAsOld(as: rule?.tierAfterSeconds)

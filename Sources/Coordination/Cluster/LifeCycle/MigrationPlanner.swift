@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Plans to move a volume's members to another disk type, one at a time.
 ///
@@ -42,7 +42,8 @@ struct MigrationPlanner<Map: ClusterMap> {
 
     /// Prefers the other disks of a member's own server, which take no network and keep its place.
     private func nextMove(avoidingDisksOf avoided: ServerKey?) throws(Obstacle) -> Job {
-        var (staying, leaving) = ([ObservedReplica](), [ObservedReplica]())
+        var staying = [ObservedReplica]()
+        var leaving = [ObservedReplica]()
         var local: [Job] = []
         for member in set.members {
             if member.diskType == set.diskType {

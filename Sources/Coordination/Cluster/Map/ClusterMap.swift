@@ -102,14 +102,19 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         groups = FailureGroups(key, host: self.host, location)
         self.directories = directories.map { name, path in
             var row = DirectoryRow(name: name, serverID: id, url: address.http)
-            (row.path, row.dataCenter, row.rack) = (path, location.dataCenter, location.rack)
-            (row.publicURL, row.grpcPort) = (publicURL, UInt16(clamping: address.grpcPort))
+            row.path = path
+            row.dataCenter = location.dataCenter
+            row.rack = location.rack
+            row.publicURL = publicURL
+            row.grpcPort = UInt16(clamping: address.grpcPort)
             return row
         }
         self.diskTypes = diskTypes
-        (self.level, self.hasObjectStore) = (level, hasObjectStore)
+        self.level = level
+        self.hasObjectStore = hasObjectStore
         self.isSilent = isSilent
-        (self.peerFailures, self.nearlyFull) = (peerFailures, nearlyFull)
+        self.peerFailures = peerFailures
+        self.nearlyFull = nearlyFull
     }
 
     /// Returns whether replication between the two servers fails in either direction.
@@ -163,8 +168,13 @@ package final class ObservedReplica: ProtocolPeer, Sendable {
         server: ConnectedServer, directory: DirectoryID, info: VolumeInfo, status: ReplicaStatus?,
         isNew: Bool = false, isHeld: Bool = false, isMarkedReadOnly: Bool = false
     ) {
-        (self.server, self.directory, self.info, self.status) = (server, directory, info, status)
-        (self.isNew, self.isHeld, self.isMarkedReadOnly) = (isNew, isHeld, isMarkedReadOnly)
+        self.server = server
+        self.directory = directory
+        self.info = info
+        self.status = status
+        self.isNew = isNew
+        self.isHeld = isHeld
+        self.isMarkedReadOnly = isMarkedReadOnly
     }
 
     func replacing(status: ReplicaStatus?) -> ObservedReplica {

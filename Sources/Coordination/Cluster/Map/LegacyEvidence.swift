@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// Heuristics that compare replicas by size and modification time, without reading their content.
 ///

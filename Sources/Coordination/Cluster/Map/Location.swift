@@ -16,7 +16,9 @@ struct Neighborhood {
     let serversInRack, otherRacks, otherDataCenters: Int
 
     init(of main: Location, _ servers: [Location]) {
-        var (inRack, racks, centers) = (0, Set<String>(), Set<String>())
+        var inRack = 0
+        var racks = Set<String>()
+        var centers = Set<String>()
         for server in servers {
             if server.dataCenter != main.dataCenter {
                 centers.insert(server.dataCenter)
@@ -26,7 +28,9 @@ struct Neighborhood {
                 inRack += 1
             }
         }
-        (serversInRack, otherRacks, otherDataCenters) = (inRack, racks.count, centers.count)
+        serversInRack = inRack
+        otherRacks = racks.count
+        otherDataCenters = centers.count
     }
 }
 

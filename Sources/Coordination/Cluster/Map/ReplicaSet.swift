@@ -44,10 +44,12 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
 
     /// Returns `nil` if neither the catalog nor any server knows the volume.
     package init?(_ id: VolumeID, in map: borrowing some ClusterMap) {
-        let (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
+        let isCatalogEnabled = map.catalog.isEnabled
+        let authority = map.catalog.authority
         var observed = map.replicas(of: id)
         if !isCatalogEnabled { observed = observed.map { $0.replacing(status: nil) } }
-        let (stored, legacy) = (map.catalog[id], map.legacyMembership)
+        let stored = map.catalog[id]
+        let legacy = map.legacyMembership
         guard var row = stored ?? ReplicaSet.firstRow(observed, legacy, authority)
         else {
             return nil
@@ -69,7 +71,8 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
                     directory: listed.directory, role: listed.role, server: server,
                     absence: absence))
         }
-        (self.row, diskType) = (row, row.diskType)
+        self.row = row
+        diskType = row.diskType
         self.isCatalogEnabled = isCatalogEnabled
         self.authority = authority
         self.replicas = replicas
@@ -87,7 +90,8 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     }
 
     private init?(shardsOf id: VolumeID, in map: some ClusterMap) {
-        let (shards, holder) = (map.shards(of: id), map.unconvertedHolders(of: id).first)
+        let shards = map.shards(of: id)
+        let holder = map.unconvertedHolders(of: id).first
         guard let collection = holder?.collection ?? shards.first?.status.collection else {
             return nil
         }
@@ -95,8 +99,12 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         let info = VolumeInfo(id: id, collection: collection, diskType: diskType)
         row = VolumeRow(info, stage: .deleted, mode: .single)
         self.diskType = row.diskType
-        (isCatalogEnabled, authority) = (map.catalog.isEnabled, map.catalog.authority)
-        (isProvisional, replicas, members, self.shards) = (false, [], [], shards)
+        isCatalogEnabled = map.catalog.isEnabled
+        authority = map.catalog.authority
+        isProvisional = false
+        replicas = []
+        members = []
+        self.shards = shards
     }
 
     /// Whether there is neither a row nor a replica, so that ``row`` is only a stand-in.

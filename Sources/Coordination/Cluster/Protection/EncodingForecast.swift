@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// Says beforehand which protection an encode gives up, and which losses will leave only reads.
 package struct EncodingForecast {

@@ -1,5 +1,5 @@
-internal import Allocation
-internal import Model
+import Allocation
+import Model
 package import ReplicaControl
 
 /// Identifies the groups of servers that fail together with a server.
@@ -7,7 +7,8 @@ struct FailureGroups: Sendable {
     let server, host, rack, dataCenter: UInt64
 
     init(_ key: ServerKey, host name: String, _ location: Location) {
-        (server, host) = (UInt64(truncatingIfNeeded: key), name.stableHash)
+        server = UInt64(truncatingIfNeeded: key)
+        host = name.stableHash
         rack = "\(location.dataCenter)\0\(location.rack)".stableHash
         dataCenter = location.dataCenter.stableHash
     }

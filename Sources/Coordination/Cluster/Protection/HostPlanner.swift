@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Moves a member off a host that has several, to another host of the same rack.
 struct HostPlanner<Map: ClusterMap> {

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Fits the replication setting of an encoded volume to its shards and to the servers that exist.
 struct ThinReplicaPlanner<Map: ClusterMap> {
@@ -90,7 +90,8 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
 
     /// Returns whether a holder of shards cannot have a thin replica, which an operator should hear of.
     private func hasFullHolder(of base: ShardSet) -> Bool {
-        let (planner, staying) = (planner.afterOtherJobs, staying.map(\.server.key))
+        let planner = planner.afterOtherJobs
+        let staying = staying.map(\.server.key)
         return base.intact.map(\.server).contains {
             !staying.contains($0.key) && !planner.targets.canHoldMember($0, of: set, asThin: true)
         }

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Chooses the replication setting with which thin replicas survive whatever their shards survive.
 struct ThinSetting {
@@ -15,10 +15,10 @@ struct ThinSetting {
 
     init(_ row: VolumeRow, shards: Protection, domain: FailureDomain? = nil) {
         let plain = row.encodings.plainReplication ?? row.replication
-        (current, asked) = (
-            row.replication, row.replication.covers(plain) ? plain : row.replication
-        )
-        (self.shards, self.domain) = (shards, domain ?? row.encodings.domain)
+        current = row.replication
+        asked = row.replication.covers(plain) ? plain : row.replication
+        self.shards = shards
+        self.domain = domain ?? row.encodings.domain
     }
 
     private var neededCopies: Int {
@@ -29,7 +29,8 @@ struct ThinSetting {
     ///
     /// The first two measures are promised: the failure domain, and the number of servers.
     private func shortfall(of setting: ReplicaPlacement) -> [Int] {
-        let (centers, racks) = (Int(setting.otherDataCenters), Int(setting.otherRacks))
+        let centers = Int(setting.otherDataCenters)
+        let racks = Int(setting.otherRacks)
         return [
             FailureDomain(setting) < domain ? 1 : 0, neededCopies - setting.copies,
             min(shards.dataCenters, 1) - centers,
@@ -57,9 +58,8 @@ struct ThinSetting {
         }
         var best: (rank: [Int], setting: ReplicaPlacement)?
         for main in Set(members + others) {
-            let (all, held) = (
-                Neighborhood(of: main, members + others), Neighborhood(of: main, members)
-            )
+            let all = Neighborhood(of: main, members + others)
+            let held = Neighborhood(of: main, members)
             for setting in settings where setting.fit(all) == setting.copies {
                 let changes = setting == current ? 0 : 1
                 let rank =

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Evens out the disks of one server, by moving replicas between them.
 struct DiskBalance<Map: ClusterMap> {
@@ -10,7 +10,8 @@ struct DiskBalance<Map: ClusterMap> {
     private let disks: [DiskRoom]
 
     init(_ planner: Planner<Map>, _ server: ConnectedServer, diskType: String) {
-        (self.planner, self.server) = (planner, server)
+        self.planner = planner
+        self.server = server
         let all =
             server.directories.count > 1
             ? planner.map.disks(of: server.key, diskType: diskType) : []

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Estimates the disk space of a volume, including the indexes, which heartbeats do not report.
 ///
@@ -21,7 +21,8 @@ struct Footprint {
     /// Takes the live files of the largest member, because the others' heartbeats may lag.
     init(_ set: ReplicaSet) {
         let largest = set.members.max { $0.liveSize < $1.liveSize }
-        (bytes, files) = (largest?.boundedLiveSize ?? 0, largest?.boundedFiles ?? 0)
+        bytes = largest?.boundedLiveSize ?? 0
+        files = largest?.boundedFiles ?? 0
     }
 
     /// Returns the space of full replicas without garbage.

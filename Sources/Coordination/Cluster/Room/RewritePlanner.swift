@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// A place with room to rewrite a replica in full, as a vacuum, an encode and a decode do.
 struct RewriteSite {
@@ -43,7 +43,8 @@ struct RewritePlanner<Map: ClusterMap> {
 
     /// Returns the sites on a member's server, its own directory first.
     func sites(for member: ObservedReplica) -> [RewriteSite] {
-        let (bytes, room) = (bytes(for: member), room(on: member.server))
+        let bytes = bytes(for: member)
+        let room = room(on: member.server)
         guard bytes > 0, let own = room.disk(member.directory)?.space else {
             return [home(of: member)]
         }

@@ -1,4 +1,4 @@
-internal import Allocation
+import Allocation
 package import Model
 package import ReplicaControl
 
@@ -14,8 +14,10 @@ package struct DiskRoom: Sendable, Hashable {
     package init(
         _ directory: DirectoryID?, _ space: DirectoryRoom, freeSlots: Int, usedBytes: UInt64
     ) {
-        (self.directory, self.space) = (directory, space)
-        (self.freeSlots, self.usedBytes) = (freeSlots, usedBytes)
+        self.directory = directory
+        self.space = space
+        self.freeSlots = freeSlots
+        self.usedBytes = usedBytes
     }
 }
 
@@ -35,7 +37,8 @@ struct Room {
         for (index, disk) in disks.enumerated() {
             // The server learns of a drain only with the next response to a heartbeat.
             guard let id = disk.directory, map.isDrained(id, of: server) else { continue }
-            (disks[index].space.isOpen, disks[index].space.lendsReserve) = (false, false)
+            disks[index].space.isOpen = false
+            disks[index].space.lendsReserve = false
         }
     }
 

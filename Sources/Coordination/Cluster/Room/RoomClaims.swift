@@ -1,5 +1,5 @@
-internal import Allocation
-internal import Model
+import Allocation
+import Model
 
 /// Disk space that a job is going to fill.
 struct RoomClaim: Sendable {

@@ -6,7 +6,8 @@ package enum Spread {
 
     /// Returns the tightest of the limits that the servers, racks and data centers each impose.
     package static func bytes(_ replication: ReplicaPlacement, on servers: [Room]) -> UInt64 {
-        let (inRack, otherRacks) = (Int(replication.sameRack) + 1, Int(replication.otherRacks))
+        let inRack = Int(replication.sameRack) + 1
+        let otherRacks = Int(replication.otherRacks)
         let centers = Dictionary(grouping: servers) { $0.location.dataCenter }.values
         let firstCopies = centers.map { center -> UInt64 in
             let racks = Dictionary(grouping: center) { $0.location.rack }.values

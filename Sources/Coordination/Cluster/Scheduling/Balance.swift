@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// A server's share of the data on one disk type: its actual and its target usage.
 package struct ServerShare: Sendable {
@@ -130,7 +130,10 @@ package struct Balance: Sendable {
     package var isRunning: Bool { isWanted || !diskTypes.isEmpty }
 
     mutating func request() {
-        (isWanted, wasRequested, nextTry, moved) = (true, true, .zero, [:])
+        isWanted = true
+        wasRequested = true
+        nextTry = .zero
+        moved = [:]
     }
 
     mutating func noteMoved(_ id: VolumeID, now: Duration) {
@@ -150,7 +153,8 @@ package struct Balance: Sendable {
 
     /// Returns the next move, if there is one now, and otherwise sets ``resumeAt``.
     mutating func next(_ planner: Planner<some ClusterMap>) -> Job? {
-        let (now, scheduler) = (planner.conditions.now, planner.scheduler)
+        let now = planner.conditions.now
+        let scheduler = planner.scheduler
         resumeAt = nil
         guard !planner.conditions.isWarmingUp else { return nil }
         compareServers(planner)
@@ -174,7 +178,10 @@ package struct Balance: Sendable {
         return nil
     }
 
-    private mutating func retry(at time: Duration) { (nextTry, resumeAt) = (time, time) }
+    private mutating func retry(at time: Duration) {
+        nextTry = time
+        resumeAt = time
+    }
 
     /// Looks for a move between servers, and once those are even, between the disks of a server.
     private mutating func findMove(of type: String, _ planner: Planner<some ClusterMap>) -> Finding
@@ -198,7 +205,8 @@ package struct Balance: Sendable {
     }
 
     private func moveBetweenDisks(_ type: String, _ planner: Planner<some ClusterMap>) -> Job? {
-        let (now, scheduler) = (planner.conditions.now, planner.scheduler)
+        let now = planner.conditions.now
+        let scheduler = planner.scheduler
         for server in planner.map.connectedServers {
             let disks = DiskBalance(planner, server, diskType: type)
             guard disks.spread > Balance.end else { continue }
@@ -213,9 +221,13 @@ package struct Balance: Sendable {
     }
 
     private mutating func compareServers(_ planner: Planner<some ClusterMap>) {
-        let (map, now) = (planner.map, planner.conditions.now)
+        let map = planner.map
+        let now = planner.conditions.now
         var all: [String] { Set(map.connectedServers.flatMap(\.diskTypes)).sorted() }
-        if isWanted { (isWanted, diskTypes) = (false, all) }
+        if isWanted {
+            isWanted = false
+            diskTypes = all
+        }
         guard let interval = planner.scheduler.settings.balanceInterval else { return }
         // Delay the first comparison, because a new leader may not know every server yet.
         let due = nextComparison ?? now + interval
@@ -247,12 +259,16 @@ package struct Balance: Sendable {
     private func bestMove(
         _ shares: [ServerShare], _ planner: Planner<some ClusterMap>, _ search: inout Search
     ) -> Job? {
-        let (map, now) = (planner.map, planner.conditions.now)
+        let map = planner.map
+        let now = planner.conditions.now
         let ordered = shares.sorted { $0.excess / $0.capacity > $1.excess / $1.capacity }
         var weighed = 0
         for (sourceIndex, source) in ordered.enumerated().dropFirst(search.source)
         where source.excess > 0 {
-            if sourceIndex != search.source { (search.source, search.target) = (sourceIndex, 0) }
+            if sourceIndex != search.source {
+                search.source = sourceIndex
+                search.target = 0
+            }
             let targets = ordered.reversed().enumerated().dropFirst(search.target).filter {
                 $1.excess < 0 && $1.server.supports(.directives)
                     && $1.server.location.dataCenter == source.server.location.dataCenter
@@ -271,7 +287,8 @@ package struct Balance: Sendable {
             }
             for (targetIndex, target) in targets {
                 guard weighed < Balance.searchLimit else {
-                    (search.target, search.isInterrupted) = (targetIndex, true)
+                    search.target = targetIndex
+                    search.isInterrupted = true
                     return nil
                 }
                 weighed += sizes.count + 1

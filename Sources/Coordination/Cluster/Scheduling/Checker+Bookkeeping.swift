@@ -1,7 +1,7 @@
-internal import Allocation
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import Allocation
+import Model
+import Platform
+import ReplicaControl
 
 /// Catalog updates that follow directly from heartbeats and timers, without contacting a replica.
 ///
@@ -54,7 +54,8 @@ extension Checker {
     /// changed since the backup.
     private var caughtUpRow: VolumeRow {
         let evidence = ReplicaEvidence(self.set)
-        let (newest, witnesses) = (evidence.newestEpoch, self.set.members.filter(\.isWitness))
+        let newest = evidence.newestEpoch
+        let witnesses = self.set.members.filter(\.isWitness)
         var row = self.set.row
         // A non-member that is ahead may have been a member since, and have changes of its own. A
         // member that is ahead stays a member, unless the row calls the volume deleted.

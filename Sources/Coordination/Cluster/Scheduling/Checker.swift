@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Checks one volume and picks its most urgent job.
 ///
@@ -84,9 +84,12 @@ struct Checker<Map: ClusterMap> {
     }
 
     private mutating func expireNoteEntries() {
-        (note.wakeAt, note.obstacle, note.blockedStep) = (nil, "", nil)
+        note.wakeAt = nil
+        note.obstacle = ""
+        note.blockedStep = nil
         for (kind, backOff) in note.backOffs where note.hasReached(backOff.forgetAt, now: now) {
-            (note.backOffs[kind], note.errors[kind]) = (nil, nil)
+            note.backOffs[kind] = nil
+            note.errors[kind] = nil
         }
         note.failing.removeAll { [set] id in
             set.members.first { $0.directory == id }.map(set.isActive) ?? true

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The cached result of comparing a replica with the members, valid until any of them is reopened.
 struct Comparison: Sendable {
@@ -11,9 +11,9 @@ struct Comparison: Sendable {
         let openID: OpenID?
 
         init(_ replica: ObservedReplica) {
-            (directory, server, openID) = (
-                replica.directory, replica.server.key, replica.status?.openID
-            )
+            directory = replica.directory
+            server = replica.server.key
+            openID = replica.status?.openID
         }
     }
 

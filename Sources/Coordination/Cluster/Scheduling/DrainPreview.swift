@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The cluster as it would be during a drain, so that a dry run can ask the real planners.
 struct DrainPreview<Base: ClusterMap>: ClusterMap {
@@ -24,13 +24,15 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     func plan(_ id: VolumeID, on key: ServerKey, _ scheduler: Scheduler, _ conditions: Conditions)
         throws(Obstacle) -> Job
     {
-        var (map, last) = (self, Job?.none)
+        var map = self
+        var last = Job?.none
         while let set = ReplicaSet(id, in: map), set.isLive {
             let planner = scheduler.planner(map, conditions).afterOtherJobs
             if let shards = set.base?.shards, map.moved.count < shards.ratio.total,
                 let job = try ShardPlanner(planner: planner, set: set).drain(shards)
             {
-                (map.moved, last) = (map.moved + job.shards, job)
+                map.moved += job.shards
+                last = job
             } else if let member = set.members.first(where: {
                 $0.server.key == key && isDrained($0)
             }) {

@@ -280,7 +280,8 @@ package struct Job: Sendable {
         self.kind = kind
         self.steps = steps
         self.load = load
-        (collection, diskType) = (set.row.collection, set.diskType)
+        collection = set.row.collection
+        diskType = set.diskType
         bytes = set.replicaSize
         if load != .light { servers = set.members.map(\.server.key) }
     }

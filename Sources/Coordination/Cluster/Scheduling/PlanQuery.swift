@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// The question of a dry run, which the planner of the real job answers.
 package enum PlanQuery: Sendable {

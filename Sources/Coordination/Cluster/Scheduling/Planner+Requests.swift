@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 extension JobRequest {
     fileprivate var removesShards: Bool { self == .delete || self == .discardShards }
@@ -196,7 +196,8 @@ extension Planner {
         }
         let row = VolumeRow(creating: info, in: directories, after: old?.row)
         var job = Job(.create, volume: info.id)
-        (job.collection, job.diskType) = (row.collection, row.diskType)
+        job.collection = row.collection
+        job.diskType = row.diskType
         job.steps = [.record(.put(row)), step]
         if keys.count > 1, map.catalog.isEnabled { job.steps.append(.reconfigure(MemberChange())) }
         return job
@@ -356,7 +357,8 @@ extension Planner {
                 .notFound, "\(server.url) has no unlisted replica of it that cannot be opened")
         }
         var job = Job(.remove, volume: id)
-        (job.source, job.steps) = (server, [.remove(directory.id, .force)])
+        job.source = server
+        job.steps = [.remove(directory.id, .force)]
         return job
     }
 

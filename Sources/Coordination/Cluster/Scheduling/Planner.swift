@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Builds the steps of a job and chooses its source; ``Targets`` chooses where replicas go.
 ///
@@ -13,7 +13,9 @@ final class Planner<Map: ClusterMap> {
     let awaitsOtherJobs: Bool
 
     init(map: Map, conditions: Conditions, scheduler: Scheduler, awaitsOtherJobs: Bool = false) {
-        (self.map, self.conditions, self.scheduler) = (map, conditions, scheduler)
+        self.map = map
+        self.conditions = conditions
+        self.scheduler = scheduler
         self.awaitsOtherJobs = awaitsOtherJobs
     }
 
@@ -31,15 +33,15 @@ final class Planner<Map: ClusterMap> {
         let key = candidate.server.key
         let change = MemberChange(add: key, drop: replaced(in: set))
         var job = Job(.rejoin, set, [.catchUp(key), .reconfigure(change)], load: .differences)
-        (job.target, job.servers) = (candidate.server, [key])
+        job.target = candidate.server
+        job.servers = [key]
         return job
     }
 
     /// Returns a leftover replica whose location would improve the placement.
     private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
-        let (replication, staying) = (
-            set.row.replication, healthyMembers(set).map(\.server.location)
-        )
+        let replication = set.row.replication
+        let staying = healthyMembers(set).map(\.server.location)
         return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
@@ -65,9 +67,8 @@ final class Planner<Map: ClusterMap> {
     }
 
     private func readmissible(in set: ReplicaSet) -> ObservedReplica? {
-        let (replication, staying) = (
-            set.row.replication, healthyMembers(set).map(\.server.location)
-        )
+        let replication = set.row.replication
+        let staying = healthyMembers(set).map(\.server.location)
         return set.unlisted.first { replica in
             guard !mayHaveUniqueFiles(replica, set), !replica.server.isSilent,
                 !set.row.isStranded(replica),
@@ -164,7 +165,9 @@ final class Planner<Map: ClusterMap> {
         let drop = replaced(in: set).filter { row[$0] == .member }
         steps.append(.reconfigure(MemberChange(add: key, drop: drop)))
         var job = Job(.repair, set, steps, load: .transfer)
-        (job.source, job.target, job.servers) = (source.server, target, [source.server.key, key])
+        job.source = source.server
+        job.target = target
+        job.servers = [source.server.key, key]
         job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
         if let relocation {
             job.remark =
@@ -314,7 +317,8 @@ final class Planner<Map: ClusterMap> {
     func correctPlacement(of set: ReplicaSet) throws(Obstacle) -> Job {
         try checkMovable(set)
         if let job = try substitution(.placement, in: set) { return job }
-        let (replication, places) = (set.row.replication, set.members.map(\.server.location))
+        let replication = set.row.replication
+        let places = set.members.map(\.server.location)
         let relocation = relocation(of: set, members: set.members)
         let fit = { relocation?.fit($0) ?? replication.fit($0) }
         func others(_ member: ObservedReplica) -> [ObservedReplica] {
@@ -341,7 +345,8 @@ final class Planner<Map: ClusterMap> {
     func move(
         _ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet, to target: ConnectedServer
     ) -> Job {
-        let (key, old) = (target.key, member.directory)
+        let key = target.key
+        let old = member.directory
         // A replica left on the target by an interrupted move only needs to catch up.
         var steps: [Step] =
             set.replica(on: key) == nil ? [.copy(to: key, diskType: set.diskType)] : []
@@ -353,7 +358,9 @@ final class Planner<Map: ClusterMap> {
             .verify(without: [old]), .remove(old, .proof),
         ]
         var job = Job(kind, set, steps, load: .transfer)
-        (job.source, job.target, job.servers) = (member.server, target, [member.server.key, key])
+        job.source = member.server
+        job.target = target
+        job.servers = [member.server.key, key]
         job.claims = [RoomClaim(set.copySize(), on: key, for: set)]
         if member.diskType != set.diskType { job.formerDiskType = member.diskType }
         return job
@@ -366,7 +373,9 @@ final class Planner<Map: ClusterMap> {
         let server = member.server
         var job = Job(
             kind, set, [.moveToDirectory(from: member.directory, to: directory)], load: .transfer)
-        (job.source, job.target, job.servers) = (server, server, [server.key])
+        job.source = server
+        job.target = server
+        job.servers = [server.key]
         job.claims = [RoomClaim(member.movedSize, on: server.key, in: directory, for: set)]
         job.directories = (member.directory, directory)
         if member.diskType != set.diskType { job.formerDiskType = member.diskType }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The rack that a volume moves to when its current racks have too few servers for its replication
 /// setting.
@@ -26,7 +26,8 @@ struct Relocation {
             replication.fit(members, main: $0) < replication.fit(members, main: $1)
         }
         guard let nearest else { return nil }
-        (self.replication, main) = (replication, nearest)
+        self.replication = replication
+        main = nearest
     }
 
     /// Returns how many replicas on `servers` would count toward the placement around the chosen

@@ -1,5 +1,5 @@
-internal import Allocation
-internal import ReplicaControl
+import Allocation
+import ReplicaControl
 
 /// The content with which restarted members went on, after the others were given up.
 ///
@@ -10,7 +10,8 @@ struct Resumption: Sendable {
     private let openIDs: [OpenID]
 
     init(_ digest: ReplicaDigest, on members: [ObservedReplica]) {
-        (self.digest, openIDs) = (digest, members.compactMap(\.status?.openID))
+        self.digest = digest
+        openIDs = members.compactMap(\.status?.openID)
     }
 
     /// Returns whether one of those members has stayed open since, and so has every later change.

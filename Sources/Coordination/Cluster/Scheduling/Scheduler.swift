@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// Decides which jobs run and when.
 ///
@@ -185,11 +185,14 @@ package struct Scheduler: Sendable {
             // Queue a refused request if a job is running, since that job may remove the obstacle.
             isRefused = error.kind == .refused
             guard error.kind == .busy || isRefused && running[id] != nil else { throw error }
-            (job.error, job.isQueued) = (error.description, error.isQueue)
+            job.error = error.description
+            job.isQueued = error.isQueue
         }
         if request.kind == .delete, !isRefused { running[id]?.isStopping = true }
         lastID += 1
-        (job.id, job.request, job.asked) = (lastID, request, conditions.wallSeconds)
+        job.id = lastID
+        job.request = request
+        job.asked = conditions.wallSeconds
         waiting.append(job)
         return job
     }
@@ -332,7 +335,8 @@ package struct Scheduler: Sendable {
         var passed = 0
         while index < waiting.count, passed < Scheduler.blockedLimit {
             guard waiting[index].busyAt != slotVersion else {
-                (index, passed) = (index + 1, passed + 1)
+                index += 1
+                passed += 1
                 continue
             }
             let queued = waiting[index]
@@ -342,17 +346,19 @@ package struct Scheduler: Sendable {
                     throw Obstacle.queue("another job of the volume is running")
                 }
                 var job = try planner(map, conditions).plan(request, for: queued.volume)
-                (job.id, job.request, job.asked) = (queued.id, request, queued.asked)
+                job.id = queued.id
+                job.request = request
+                job.asked = queued.asked
                 if let obstacle = obstacle(to: job, conditions) { throw obstacle }
                 waiting.remove(at: index)
                 started.append(start(job, conditions))
             } catch {
                 guard error.kind != .busy else {
-                    (waiting[index].error, waiting[index].isQueued) = (
-                        error.description, error.isQueue
-                    )
+                    waiting[index].error = error.description
+                    waiting[index].isQueued = error.isQueue
                     if error == Scheduler.busyServers { waiting[index].busyAt = slotVersion }
-                    (index, passed) = (index + 1, passed + 1)
+                    index += 1
+                    passed += 1
                     continue
                 }
                 let kind: StepError.Kind = error.kind == .notFound ? .notFound : .refused
@@ -380,7 +386,8 @@ package struct Scheduler: Sendable {
             planner: planner(map, conditions), set: set, note: notes[id] ?? VolumeSchedulingState())
         let job = checker.nextJob()
         var note = checker.note
-        let (interruptsJob, awaitsShardRepair) = (checker.interruptsJob, checker.awaitsShardRepair)
+        let interruptsJob = checker.interruptsJob
+        let awaitsShardRepair = checker.awaitsShardRepair
         let hasUnreadableBase = checker.hasUnreadableBase
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
@@ -440,9 +447,12 @@ package struct Scheduler: Sendable {
         var job = planned
         if job.id == 0, !job.kind.isControl {
             lastID += 1
-            (job.id, job.asked) = (lastID, conditions.wallSeconds)
+            job.id = lastID
+            job.asked = conditions.wallSeconds
         }
-        (job.state, job.begun, job.begunAt) = (.running, conditions.wallSeconds, conditions.now)
+        job.state = .running
+        job.begun = conditions.wallSeconds
+        job.begunAt = conditions.now
         count(job, 1)
         claims.add(job)
         if job.kind.isControl { controlling[job.volume] = job } else { running[job.volume] = job }
@@ -484,9 +494,9 @@ package struct Scheduler: Sendable {
         }
         guard let part = try plan(self) else { return nil }
         if (job.load, job.servers) != (part.load, part.servers) { slotVersion += 1 }
-        (job.load, job.servers, job.awaitsSlot) = (
-            part.load, part.servers, isSlotTaken(for: part, of: id)
-        )
+        job.load = part.load
+        job.servers = part.servers
+        job.awaitsSlot = isSlotTaken(for: part, of: id)
         if job.awaitsSlot { throw Scheduler.busyServers }
         job.claims = part.claims
         claims.add(job)
@@ -549,10 +559,10 @@ package struct Scheduler: Sendable {
     private mutating func end(_ job: Job, _ error: StepError?, _ conditions: Conditions) -> Job {
         var job = job
         job.state = error == nil ? .done : error?.kind == .cancelled ? .stopped : .failed
-        (job.error, job.failure) = (
-            job.state == .failed ? error?.description ?? "" : "", error?.kind
-        )
-        (job.ended, job.endedAt) = (conditions.wallSeconds, conditions.now)
+        job.error = job.state == .failed ? error?.description ?? "" : ""
+        job.failure = error?.kind
+        job.ended = conditions.wallSeconds
+        job.endedAt = conditions.now
         if awaited[job.id] != nil { awaited[job.id] = job }
         // Omit successful routine jobs, which would push all others out of the list.
         let isRoutine =

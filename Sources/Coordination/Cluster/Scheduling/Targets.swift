@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Decides which servers can receive a replica, and which of them is best.
 struct Targets<Map: ClusterMap> {
@@ -136,7 +136,8 @@ struct Targets<Map: ClusterMap> {
     func whyIneligible(_ server: ConnectedServer, for set: ReplicaSet, asThin: Bool = false)
         -> String?
     {
-        let (url, type) = (server.url, set.diskType)
+        let url = server.url
+        let type = set.diskType
         if server.isSilent { return "\(url) is not responding" }
         if planner.map.isDrained(server) { return "\(url) is being drained" }
         if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Decides which changes an outside tool, such as SeaweedFS's shell, may make to a volume.
 ///

@@ -1,7 +1,7 @@
-internal import Allocation
-internal import Model
-internal import Platform
-internal import ReplicaControl
+import Allocation
+import Model
+import Platform
+import ReplicaControl
 
 /// Decides at which share of garbage the periodic vacuum compacts a volume.
 struct VacuumPolicy<Map: ClusterMap> {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// A FIFO queue of volume ids without duplicates.
 struct VolumeQueue: Sendable {
@@ -22,7 +22,10 @@ struct VolumeQueue: Sendable {
         let id = order[head]
         members[id] = nil
         head += 1
-        if head * 2 >= order.count { (order, head) = (Array(order[head...]), 0) }
+        if head * 2 >= order.count {
+            order = Array(order[head...])
+            head = 0
+        }
         return id
     }
 }

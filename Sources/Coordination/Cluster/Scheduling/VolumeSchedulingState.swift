@@ -1,7 +1,7 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import Platform
-internal import ReplicaControl
+import Platform
+import ReplicaControl
 
 package struct SchedulerSettings: Sendable {
     /// How long a replica may be missing before it is replaced; `nil` never replaces one.

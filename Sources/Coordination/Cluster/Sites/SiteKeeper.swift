@@ -1,4 +1,4 @@
-internal import Allocation
+import Allocation
 package import Model
 package import ReplicaControl
 
@@ -33,7 +33,9 @@ package struct SiteKeeper: Sendable {
     package init(
         _ environment: any ClusterEnvironment, _ resources: any SiteResources, _ memory: SiteMemory
     ) {
-        (self.environment, self.resources, self.memory) = (environment, resources, memory)
+        self.environment = environment
+        self.resources = resources
+        self.memory = memory
     }
 
     private func current() throws(StepError) -> (catalog: Catalog, now: SiteMemory.Now) {
@@ -51,7 +53,8 @@ package struct SiteKeeper: Sendable {
         let (servers, isWarmingUp) = try environment.withState { _, map, conditions in
             (map.connectedServers, conditions.isWarmingUp)
         }
-        let (record, latest) = (catalog.site, memory.currentReport(catalog.site, now))
+        let record = catalog.site
+        let latest = memory.currentReport(catalog.site, now)
         var overview = SiteOverview()
         overview.unixSeconds = now.wallMicros / 1_000_000
         let note = resources.note.valid(in: record.state)
@@ -73,15 +76,12 @@ package struct SiteKeeper: Sendable {
         overview.unreadableVolumes = Array(
             try environment.withState { scheduler, _, _ in scheduler.unreadableBases }.sorted()
                 .prefix(MirrorFindings.volumeLimit))
-        (overview.baselineAge, overview.promotionAge) = (
-            now.age(of: record.baselineAt), now.age(of: record.promotedAt)
-        )
-        (overview.now, overview.ids) = (
-            LeaderTime(term: memory.term, time: now.monotonic), resources.usedIDs
-        )
-        (overview.servers, overview.isWarmingUp) = (
-            servers.filter { !$0.isSilent }.map(\.address), isWarmingUp
-        )
+        overview.baselineAge = now.age(of: record.baselineAt)
+        overview.promotionAge = now.age(of: record.promotedAt)
+        overview.now = LeaderTime(term: memory.term, time: now.monotonic)
+        overview.ids = resources.usedIDs
+        overview.servers = servers.filter { !$0.isSilent }.map(\.address)
+        overview.isWarmingUp = isWarmingUp
         overview.hasUnconvertedShards = catalog.directories.values.contains {
             $0.unconvertedVolumes.contains { !catalog.contains($0) }
         }
@@ -89,7 +89,8 @@ package struct SiteKeeper: Sendable {
         if let old = servers.first(where: { !$0.supports(.sites) }) {
             overview.blocker = "\(old.url) runs SeaweedFS or an earlier release: upgrade it"
         }
-        (overview.process, overview.fence) = (latest?.process ?? 0, latest?.fence ?? 0)
+        overview.process = latest?.process ?? 0
+        overview.fence = latest?.fence ?? 0
         if let cursor {
             overview.rows = try memory.rows(after: cursor) { () throws(StepError) in
                 try current().catalog
@@ -166,7 +167,8 @@ package struct SiteKeeper: Sendable {
         where state.isNewer(than: old)
             && (old.role == .none || old.role == .standby && new.syncedAt == 0):
             new = SiteRecord()
-            (new.state, new.maxLagSeconds) = (state, maxLag)
+            new.state = state
+            new.maxLagSeconds = maxLag
             if state.role == .standby, !isSeeded {
                 try requireNoVolumes(catalog)
                 new.baselineAt = now.wallMicros
@@ -174,7 +176,8 @@ package struct SiteKeeper: Sendable {
         case (_, .none): throw StepError(.refused, "it is not part of a mirror")
         case (.setMaxLag(let seconds), _): new.maxLagSeconds = seconds
         case (.yield(let generation, let isPlanned), _) where generation > old.generation:
-            (new.state.generation, new.isPlanned) = (generation, isPlanned)
+            new.state.generation = generation
+            new.isPlanned = isPlanned
             if old.role == .primary { new.state.role = .fenced }
         case (.follow(let isResolved), .fenced):
             new.state.role = .standby
@@ -188,14 +191,14 @@ package struct SiteKeeper: Sendable {
             {
                 throw StepError(.stale, "it has not caught up with the primary")
             }
-            (new.state.role, new.state.generation, new.isPlanned) = (
-                .primary, generation, isPlanned
-            )
+            new.state.role = .primary
+            new.state.generation = generation
+            new.isPlanned = isPlanned
             if old.role == .standby { new.promotedAt = now.wallMicros }
         case (.detach, _):
-            (new.state.role, new.state.generation, new.isPlanned) = (
-                .none, old.nextGeneration(), false
-            )
+            new.state.role = .none
+            new.state.generation = old.nextGeneration()
+            new.isPlanned = false
         case (.createVolume(let entry), _) where old.role != .fenced:
             try await resources.raise(to: UsedIDs(volume: entry.volume))
             try await resources.createVolume(entry)
@@ -229,7 +232,8 @@ package struct SiteKeeper: Sendable {
         let old = try current().catalog.site
         guard state.isNewer(than: old.state) else { return }
         var new = state.pair == old.state.pair ? old : SiteRecord()
-        (new.state, new.isPlanned) = (state, false)
+        new.state = state
+        new.isPlanned = false
         if state.role.servesClients { try await jump(&new.state) }
         _ = try await commit(new, replacing: old)
     }

@@ -1,7 +1,7 @@
 package import Allocation
-internal import Model
+import Model
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// What one leader has heard from mirror processes, and so the owner of the lag.
 ///
@@ -14,7 +14,8 @@ package final class SiteMemory: Sendable {
         let wallMicros: UInt64
 
         package init(_ conditions: Conditions, wallNanoseconds: UInt64) {
-            (monotonic, wallMicros) = (conditions.now, wallNanoseconds / 1000)
+            monotonic = conditions.now
+            wallMicros = wallNanoseconds / 1000
         }
 
         /// Returns the age of a stored time; one in the future shows a wrong clock, and says nothing.
@@ -71,19 +72,22 @@ package final class SiteMemory: Sendable {
             guard heard.report?.process == report.process || heard.leaseEnd <= now.monotonic else {
                 return false
             }
-            (heard.report, heard.reportedAt) = (report, now.monotonic)
+            heard.report = report
+            heard.reportedAt = now.monotonic
             guard report.pair == record.state.pair else {
                 heard.report?.fence = 0
                 return false
             }
             heard.leaseEnd = now.monotonic + MirrorReport.lease
             if report.lacksOldFiles {
-                (heard.syncedAt, heard.isInherited) = (nil, false)
+                heard.syncedAt = nil
+                heard.isInherited = false
             } else if let synced = report.syncedAt, synced.term == term,
                 synced.time <= now.monotonic, heard.lostAt ?? synced.time <= synced.time,
                 heard.isInherited || heard.syncedAt ?? synced.time <= synced.time
             {
-                (heard.syncedAt, heard.isInherited) = (synced.time, false)
+                heard.syncedAt = synced.time
+                heard.isInherited = false
             }
             return true
         }
@@ -97,7 +101,10 @@ package final class SiteMemory: Sendable {
 
     func noteLoss(_ record: SiteRecord, at now: Duration) {
         heard.withLock {
-            ($0.pair, $0.syncedAt, $0.isInherited, $0.lostAt) = (record.state.pair, nil, false, now)
+            $0.pair = record.state.pair
+            $0.syncedAt = nil
+            $0.isInherited = false
+            $0.lostAt = now
         }
     }
 
@@ -123,9 +130,8 @@ package final class SiteMemory: Sendable {
         guard record.state.role != .none else { return status }
         let heard = withHeard(record, now) { $0 }
         status.lag = heard.syncedAt.map { max(.zero, now.monotonic - $0) }
-        (status.maxLagSeconds, status.findings) = (
-            record.maxLagSeconds, heard.report?.findings ?? .init()
-        )
+        status.maxLagSeconds = record.maxLagSeconds
+        status.findings = heard.report?.findings ?? .init()
         let note = note.valid(in: record.state)
         status.isPlanned = record.isPlanned
         status.partner = note.partner

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Decides which content a volume has in its next epoch: a witness's, or a merge of its replicas.
 struct ContentChoice {
@@ -60,7 +60,8 @@ struct ContentChoice {
             members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
         }
         // An outdated member would bring back the files whose deletes the others have compacted.
-        let (evidence, all) = (ReplicaEvidence(set), members.map(\.replica))
+        let evidence = ReplicaEvidence(set)
+        let all = members.map(\.replica)
         members.removeAll { evidence.isOutdated($0.replica, beside: all) }
         // Incomplete members count fully only if there are no others.
         let areAllIncomplete = members.allSatisfy(\.isIncomplete)

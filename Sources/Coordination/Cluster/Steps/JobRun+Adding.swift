@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The steps that make replicas and bring them up to date.
 extension JobRun {
@@ -44,7 +44,8 @@ extension JobRun {
     }
 
     func copy(to key: ServerKey, diskType: String) async throws(StepError) {
-        let (set, target) = (try currentReplicas(), try server(key))
+        let set = try currentReplicas()
+        let target = try server(key)
         let failing = try environment.withState { scheduler, _, _ in
             scheduler.notes[id]?.failing ?? []
         }
@@ -74,9 +75,11 @@ extension JobRun {
             isJoining: target.supports(.directives))
         do throws(StepError) {
             try await call(order, on: target) { [self] bytes in
-                let (size, isChecking) = (source.localSize, bytes > source.localSize)
+                let size = source.localSize
+                let isChecking = bytes > source.localSize
                 updateJob {
-                    ($0.copied, $0.stepProgress.isChecking) = (min(bytes, size), isChecking)
+                    $0.copied = min(bytes, size)
+                    $0.stepProgress.isChecking = isChecking
                 }
                 report(isChecking ? bytes - size : bytes, of: size, on: key)
             }

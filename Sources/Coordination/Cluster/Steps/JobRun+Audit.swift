@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The audit step (anti-entropy): compares members that should be equal, without pausing writes.
 extension JobRun {

@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The steps that heal, compare, verify, delete and compact replicas.
 extension JobRun {
@@ -41,7 +41,8 @@ extension JobRun {
         let second = try await direct(member, .heal(from: doubtful, readsAll: false))
         // A new leader does not know yet whether the shards are missing.
         if isWarmingUp { reply.unresolved += second.unresolved }
-        (reply.status, reply.files) = (second.status, reply.files + second.files)
+        reply.status = second.status
+        reply.files += second.files
         return reply
     }
 

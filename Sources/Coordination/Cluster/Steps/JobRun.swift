@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Executes the steps of one job.
 struct JobRun: Sendable {
@@ -40,7 +40,9 @@ struct JobRun: Sendable {
     private var hasRenewedEpoch = false
 
     private init(job: Job, environment: any ClusterEnvironment) {
-        (self.job, self.environment, steps) = (job, environment, job.steps)
+        self.job = job
+        self.environment = environment
+        steps = job.steps
     }
 
     var id: VolumeID { job.volume }
@@ -86,7 +88,9 @@ struct JobRun: Sendable {
                 || job.yieldsToTools && conditions.lockHolder != nil
             if isExclusive, isBlocked { return Bool?.none }
             scheduler.update(job) {
-                ($0.steps, $0.position, $0.stepProgress) = (steps, position, StepProgress())
+                $0.steps = steps
+                $0.position = position
+                $0.stepProgress = StepProgress()
             }
             scheduler.markDirty([id])
             return true

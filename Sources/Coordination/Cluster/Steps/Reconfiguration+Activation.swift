@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// The last step of a reconfiguration, which lets the members accept writes again.
 extension Reconfiguration {

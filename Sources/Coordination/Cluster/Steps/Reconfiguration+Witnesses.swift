@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Checks why witnesses differ before a reconfiguration overwrites one with another's content.
 extension Reconfiguration {

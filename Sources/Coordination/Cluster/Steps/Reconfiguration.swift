@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Moves a volume to a new epoch, optionally changing its members.
 ///
@@ -355,7 +355,8 @@ struct Reconfiguration: Sendable {
     private func reconcile(_ fence: Fence, to content: ContentChoice.Content)
         async throws(StepError) -> [Fenced]
     {
-        let (fenced, epoch) = (fence.replicas, fence.epoch)
+        let fenced = fence.replicas
+        let epoch = fence.epoch
         let (source, isMerged) = content
         let hasWitness = choice.hasWitness(fenced)
         // Without a witness, even a member that is dropped is reconciled. That saves its versions
@@ -415,7 +416,8 @@ struct Reconfiguration: Sendable {
     private func mirror(
         _ sources: [Fenced], on target: Fenced, isMerged: Bool, in epoch: Epoch
     ) async throws(StepError) {
-        let (source, replica) = (sources[0].replica, target.replica)
+        let source = sources[0].replica
+        let replica = target.replica
         let isMember = set.row[target.directory] == .member
         guard isMember || replica.status?.hasUnreplicatedChanges == false
         else {
@@ -459,9 +461,8 @@ struct Reconfiguration: Sendable {
         _ reconciled: [Fenced], excluding absorbed: [Fenced] = [], after fence: Fence,
         currentFor: Duration = .zero
     ) async throws(StepError) {
-        let (members, epoch) = (
-            reconciled.filter { !change.drop.contains($0.directory) }, fence.epoch
-        )
+        let members = reconciled.filter { !change.drop.contains($0.directory) }
+        let epoch = fence.epoch
         // Without a witness, the members were merged. A member that was not reconciled may then
         // hold the only copy of a file version that the merge rejected. Make that member an
         // unlisted replica, so that it is kept.
@@ -517,7 +518,8 @@ struct Reconfiguration: Sendable {
             switch change.transition {
             case .toEncoded: row.encodings.plainReplication = row.replication
             case .toPlain:
-                (row.encodings.plainReplication, row.encodings.domain) = (nil, .server)
+                row.encodings.plainReplication = nil
+                row.encodings.domain = .server
                 row.encodings.decodedAt = now
             case nil: break
             }

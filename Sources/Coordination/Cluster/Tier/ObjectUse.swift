@@ -1,6 +1,6 @@
-internal import Allocation
+import Allocation
 package import Model
-internal import ReplicaControl
+import ReplicaControl
 
 /// Decides which of a volume's objects `weed tier prune` may delete.
 ///
@@ -9,7 +9,8 @@ package struct ObjectUse: Sendable {
     package let retired, used: [EncodingID]
 
     package init(_ volume: VolumeHealth, _ conditions: Conditions) {
-        let (set, encodings) = (volume.set, volume.set.row.encodings)
+        let set = volume.set
+        let encodings = volume.set.row.encodings
         let open = set.replicas.compactMap(\.observed?.base?.id)
         let isCertain =
             !conditions.isWarmingUp && !set.isProvisional && !ReplicaEvidence(set).isCatalogOutdated

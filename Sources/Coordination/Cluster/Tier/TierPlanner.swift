@@ -1,6 +1,6 @@
-internal import Allocation
-internal import Model
-internal import ReplicaControl
+import Allocation
+import Model
+import ReplicaControl
 
 /// Plans the job that moves a volume's data into the object store.
 struct TierPlanner<Map: ClusterMap> {

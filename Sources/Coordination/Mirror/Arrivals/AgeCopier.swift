@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Gives the replicas of a complete copy the age of their original, by which the rules take their steps.
 struct AgeCopy: Sendable {

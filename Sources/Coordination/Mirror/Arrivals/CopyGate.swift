@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Lets the volumes that a standby lacks begin as its leader admits them, without delaying a round.
 final class CopyGate: Sendable {

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 
 /// The volumes that one site has and the other lacks, with the receiving leader's estimate of whether they fit.

@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Replication
+import Model
+import ReplicaControl
+import Replication
 
 /// Makes a standby equal to its source, and finds the time up to which it is.
 ///
@@ -57,7 +57,10 @@ struct Follower {
         }
 
         mutating func reach(_ time: Duration) {
-            (syncedAt, trustedAt, problem, lacksOldFiles) = (time, time, nil, false)
+            syncedAt = time
+            trustedAt = time
+            problem = nil
+            lacksOldFiles = false
         }
 
         mutating func note(_ kind: MirrorFindings.Problem.Kind, _ text: String, at time: Duration) {
@@ -88,10 +91,12 @@ struct Follower {
         from source: SiteView, to standby: SiteView, in state: SiteState, _ throttle: Throttle,
         keepDeleted: Duration
     ) {
-        (self.source, self.standby, standbyState) = (source, standby, state)
-        (self.throttle, self.keepDeleted, tasks) = (
-            throttle, keepDeleted, VolumeTasks(throttle.environment)
-        )
+        self.source = source
+        self.standby = standby
+        standbyState = state
+        self.throttle = throttle
+        self.keepDeleted = keepDeleted
+        tasks = VolumeTasks(throttle.environment)
         gate = CopyGate(standby.site, name: standby.site.name, throttle.environment)
         ages = AgeCopier(throttle.environment)
         for id in source.volumes.union(standby.volumes) { watched[id] = Watch() }
@@ -156,13 +161,18 @@ struct Follower {
             if now - watch.startedAt > Self.patience * 12 { watch.problem = nil }
             return false
         }
-        (watch.task, watch.promise) = (nil, nil)
+        watch.task = nil
+        watch.promise = nil
         switch result {
         case .success(.changedCatalog): watch.problem = nil
         case .success(.counted(let files)):
-            (watch.orphans, watch.comparedAt, watch.problem) = (files, now, nil)
+            watch.orphans = files
+            watch.comparedAt = now
+            watch.problem = nil
         case .success(.followed(let new, let time)):
-            (progress[id], watch.reached, watch.problem) = (new, time, nil)
+            progress[id] = new
+            watch.reached = time
+            watch.problem = nil
             watch.arrival = nil
         case .failure(let error):
             let isFull = error.kind == .refused
@@ -183,7 +193,8 @@ struct Follower {
 
     /// Starts what the volume needs, and returns whether it needs no more watching.
     private mutating func settle(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
-        let (now, deletedAt) = (round.startedAt, exchange(&watch.deletedAt, with: nil))
+        let now = round.startedAt
+        let deletedAt = exchange(&watch.deletedAt, with: nil)
         let orphans = exchange(&watch.orphans, with: 0)
         let wasUnavailable = exchange(&watch.isUnavailable, with: false)
         // A volume that was forgotten gets no task whose success would clear its problem.
@@ -197,7 +208,9 @@ struct Follower {
             watch.orphans = orphans
         case (.deleted(let row), .open(let own, _)) where row.matches(own),
             (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
-            (progress[id], watch.deletedAt, watch.syncedAt) = (nil, deletedAt ?? now, now)
+            progress[id] = nil
+            watch.deletedAt = deletedAt ?? now
+            watch.syncedAt = now
             watch.lacksOldFiles = false
             watch.collection = row.collection
             watch.arrival = nil
@@ -211,7 +224,8 @@ struct Follower {
         case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
             return follow(id, from: sources, to: targets, &watch, round)
         case (_, .open(let own, let targets)):
-            (progress[id], watch.lacksOldFiles) = (nil, false)
+            progress[id] = nil
+            watch.lacksOldFiles = false
             watch.arrival = nil
             watch.orphans = own.ttl.isNone ? targets.map(\.digest.files).max() ?? 0 : orphans
             if watch.orphans == 0
@@ -223,7 +237,8 @@ struct Follower {
             // A volume with a TTL may just have expired there first; its comparison will tell.
             if progress[id] != nil, row.ttl.isNone { watch.lacksOldFiles = true }
             if case .deleted = own { watch.lacksOldFiles = true }
-            (progress[id], watch.trustedAt) = (nil, now)
+            progress[id] = nil
+            watch.trustedAt = now
             if mayCopy(id, &watch, round, hasBegun: false) {
                 request(.createVolume(row), id, &watch, round)
             }
@@ -260,7 +275,8 @@ struct Follower {
         }
         if targets.allSatisfy({ $0.digest.files == 0 }) { watch.trustedAt = now }
         let source = known.source(among: sources)
-        let (need, remainder) = (known.need(source, targets), known.remainder)
+        let need = known.need(source, targets)
+        let remainder = known.remainder
         progress[id] = known
         let isClean = remainder.disputed == 0 && remainder.damaged == 0
         if isClean || remainder.isOutdated { watch.recheck = Self.patience }
@@ -302,7 +318,8 @@ struct Follower {
         var isDue = !isClean && watch.comparedAt.map { now >= $0 + watch.recheck } ?? true
         if case .comparison = need { isDue = true }
         if isDue, start(from: nil) {
-            (watch.comparedAt, watch.recheck) = (now, min(Self.longestRecheck, watch.recheck * 2))
+            watch.comparedAt = now
+            watch.recheck = min(Self.longestRecheck, watch.recheck * 2)
         } else if case .changes(let cursor) = need {
             _ = start(from: cursor)
         }
@@ -324,7 +341,9 @@ struct Follower {
         // An expired volume leaves no row, so it must be judged by the clock that has ended it.
         let second =
             round.source.overview.unixSeconds + UInt64(Verdict.tolerance.components.seconds)
-        let (id, environment, state) = (target.entry.volume, throttle.environment, standbyState)
+        let id = target.entry.volume
+        let environment = throttle.environment
+        let state = standbyState
         _ = start(id, &watch, round, using: [target], isHeavy: true) { () throws(StepError) in
             var files: UInt64 = 0
             try await target.forEachDifference(from: nil) { rows throws(StepError) in
@@ -344,7 +363,8 @@ struct Follower {
     private func request(
         _ change: SiteRequest.Change, _ id: VolumeID, _ watch: inout Watch, _ round: Round
     ) {
-        let (site, request) = (standby.site, SiteRequest(change, expecting: standbyState))
+        let site = standby.site
+        let request = SiteRequest(change, expecting: standbyState)
         _ = start(id, &watch, round, using: [], isHeavy: true) { () throws(StepError) in
             try await site.change(request)
             return .changedCatalog
@@ -359,12 +379,14 @@ struct Follower {
         guard watch.retryAt ?? round.startedAt <= round.startedAt,
             tasks.start(id, isHeavy: isHeavy, work)
         else { return false }
-        (watch.task, watch.startedAt) = ((replicas.map(\.entry.openID), nil), round.startedAt)
+        watch.task = (replicas.map(\.entry.openID), nil)
+        watch.startedAt = round.startedAt
         return true
     }
 
     private mutating func summarize(_ round: Round, gap: String?) {
-        var (found, synced) = (MirrorFindings(), lastRound)
+        var found = MirrorFindings()
+        var synced = lastRound
         found.bytesPerSecond = meter.rate(with: throttle.transferred, at: round.startedAt)
         if let gap { found.problems.append(.init(.unavailable, "\(source.site.name): \(gap)")) }
         found.problems += gate.problems
@@ -407,6 +429,7 @@ struct Follower {
                 found.problems.append(.init(problem.kind, problem.text))
             }
         }
-        (findings, syncedAt) = (found, synced)
+        findings = found
+        syncedAt = synced
     }
 }

@@ -1,6 +1,6 @@
-internal import ReplicaControl
-internal import Replication
-internal import Synchronization
+import ReplicaControl
+import Replication
+import Synchronization
 
 /// Notices that the standby lacks changes which the lag says it has, as after the loss of a disk.
 final class LagPromise: Sendable {

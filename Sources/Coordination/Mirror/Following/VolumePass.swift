@@ -1,13 +1,16 @@
-internal import Model
-internal import ReplicaControl
-internal import Replication
+import Model
+import ReplicaControl
+import Replication
 
 /// A place in a source up to which the standby has its changes.
 struct SourceCursor: Sendable, Equatable {
     var openID: OpenID
     var position: DataPosition
 
-    init(endOf source: SiteReplica) { (openID, position) = (source.entry.openID, source.entry.end) }
+    init(endOf source: SiteReplica) {
+        openID = source.entry.openID
+        position = source.entry.end
+    }
 
     func isValid(for source: SiteReplica) -> Bool {
         openID == source.entry.openID && position.file == source.entry.end.file
@@ -51,8 +54,12 @@ struct VolumePass: Sendable {
         _ copier: FileCopier, from cursor: SourceCursor?, remainder: Remainder,
         trustedAt: Duration?, lease: Lease, promise: LagPromise?
     ) {
-        (self.copier, self.cursor, self.remainder) = (copier, cursor, remainder)
-        (self.trustedAt, self.lease, self.promise) = (trustedAt, lease, promise)
+        self.copier = copier
+        self.cursor = cursor
+        self.remainder = remainder
+        self.trustedAt = trustedAt
+        self.lease = lease
+        self.promise = promise
     }
 
     private var source: SiteReplica { copier.stream.source }
@@ -74,7 +81,8 @@ struct VolumePass: Sendable {
             cursor?.position = end
         }
         if cursor == nil {
-            (cursor, remainder) = (SourceCursor(endOf: source), Remainder())
+            cursor = SourceCursor(endOf: source)
+            remainder = Remainder()
             try await source.forEachDifference(from: copier.target) { rows throws(StepError) in
                 try await promise?.check(rows, on: source, environment)
                 try await follow(rows.map { ($0.key, $0.own?.content) })
@@ -99,9 +107,9 @@ struct VolumePass: Sendable {
             standby[$0.key]?.content != $0.content || standby[$0.key]?.isDamaged == true
         }.map(\.key)
         let contested = differing.filter { standby[$0]?.content != nil }
-        var (wanted, deleted, disputed) = (
-            differing.filter { standby[$0]?.content == nil }, [NeedleKey](), [NeedleKey]()
-        )
+        var wanted = differing.filter { standby[$0]?.content == nil }
+        var deleted = [NeedleKey]()
+        var disputed = [NeedleKey]()
         let primary = try await KeyStates(contested, on: source, environment)
         for key in contested {
             switch Verdict(key, standby: standby, primary: primary, trustedAt: trustedAt) {
@@ -123,6 +131,7 @@ struct VolumePass: Sendable {
         remainder.note(disputed, as: \.disputed)
         remainder.note(outcome.damaged, as: \.damaged)
         if outcome.hasAbsent { remainder.hasExpired = true }
-        (delta, missed) = (delta.adding(outcome.delta), missed + outcome.missed)
+        delta = delta.adding(outcome.delta)
+        missed += outcome.missed
     }
 }

@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// What is known about a volume that both sites have, and so what is left to do for it.
 ///
@@ -23,9 +23,9 @@ struct VolumeProgress: Sendable {
     init() {}
 
     init(after pass: VolumePass, on targets: [SiteReplica]) {
-        (cursor, remainder, targetDamage) = (
-            pass.cursor, pass.remainder, targets[0].entry.damagedFiles
-        )
+        cursor = pass.cursor
+        remainder = pass.remainder
+        targetDamage = targets[0].entry.damagedFiles
         targetDigests = targets.map { $0.digest.adding(pass.delta) }
     }
 
@@ -43,7 +43,8 @@ struct VolumeProgress: Sendable {
     mutating func need(_ source: SiteReplica, _ targets: [SiteReplica]) -> Need {
         let end = SourceCursor(endOf: source)
         if targets.allSatisfy({ $0.digest == source.digest }), targets[0].entry.damagedFiles == 0 {
-            (targetDigests, remainder) = ([source.digest], Remainder())
+            targetDigests = [source.digest]
+            remainder = Remainder()
         } else {
             guard let cursor, predicts(targets) else { return .comparison }
             targetDamage = targets[0].entry.damagedFiles
@@ -54,7 +55,9 @@ struct VolumeProgress: Sendable {
                 else { return .comparison }
             }
         }
-        (cursor, sourceDigest, targetDamage) = (end, source.digest, targets[0].entry.damagedFiles)
+        cursor = end
+        sourceDigest = source.digest
+        targetDamage = targets[0].entry.damagedFiles
         return .nothing
     }
 }

@@ -1,6 +1,6 @@
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Runs the work on volumes beside the rounds, one task for each volume, and keeps the results.
 final class VolumeTasks: Sendable {

@@ -1,6 +1,6 @@
 package import Model
 package import ReplicaControl
-internal import Replication
+import Replication
 
 /// Settles what only a standby or an old primary has, so that it can follow the primary again.
 package struct Resolver {
@@ -58,7 +58,9 @@ package struct Resolver {
         output: any ResolutionOutput, _ environment: any MirrorEnvironment
     ) {
         views = [SiteView(site, environment), SiteView(primary, environment)]
-        (self.options, self.output, self.environment) = (options, output, environment)
+        self.options = options
+        self.output = output
+        self.environment = environment
         throttle = Throttle(bytesPerSecond: 0, environment)
     }
 
@@ -194,7 +196,8 @@ package struct Resolver {
     /// Reads both sites again; their roles must stay those of the first time.
     private mutating func refresh() async throws(StepError) {
         let results = await views.inParallel { view throws(StepError) in try await view.describe() }
-        let (new, names) = ([try results[0].get(), try results[1].get()], views.map(\.site.name))
+        let new = [try results[0].get(), try results[1].get()]
+        let names = views.map(\.site.name)
         guard sites.isEmpty || sites.map(\.state) == new.map(\.state) else {
             throw StepError(
                 .cancelled, "the roles have changed meanwhile: see `weed mirror status`")
@@ -222,7 +225,8 @@ package struct Resolver {
     }
 
     private var history: VolumeResolver.History {
-        let (own, primary) = (sites[0], sites[1])
+        let own = sites[0]
+        let primary = sites[1]
         let synced = own.syncedAt(with: primary)
         return VolumeResolver.History(
             trustedAt: own.trustedAt(with: primary),
@@ -247,17 +251,21 @@ package struct Resolver {
             summary.returning.append(id)
         }
         guard case .open(let row, let replicas) = mine else { return false }
-        var (primary, canCopy, isWhole) = (SiteReplica?.none, true, true)
+        var primary = SiteReplica?.none
+        var canCopy = true
+        var isWhole = true
         switch theirs {
         case .unavailable(_, let reason):
             throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
         case .open(let other, let all) where other.matches(row):
             let differs = all.contains { $0.digest != replicas[0].digest }
             guard differs || all[0].entry.damagedFiles > 0 else { return false }
-            (primary, isWhole) = (all[0], created.contains(id))
+            primary = all[0]
+            isWhole = created.contains(id)
         case .open: canCopy = false
         case .deleted(let other) where isFenced && other.matches(row):
-            (canCopy, isWhole) = (false, false)
+            canCopy = false
+            isWhole = false
         case .deleted(let other) where options.choice == .keepUploads && other.matches(row):
             return false
         case .missing, .deleted:

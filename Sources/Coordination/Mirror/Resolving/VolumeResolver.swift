@@ -1,6 +1,6 @@
 package import Model
 package import ReplicaControl
-internal import Replication
+import Replication
 
 /// What `weed mirror resolve` does with one key.
 package enum Resolution: Sendable, CaseIterable {
@@ -76,7 +76,8 @@ struct VolumeResolver {
     }
 
     private func decide(_ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates) -> Resolution? {
-        let (file, other) = (mine.file(key), theirs.file(key))
+        let file = mine.file(key)
+        let other = theirs.file(key)
         guard let state = mine[key] else { return nil }
         guard file?.content != other?.content else {
             let canRepair = other?.isDamaged == true && !state.isDamaged
@@ -135,11 +136,13 @@ struct VolumeResolver {
         func chosen(_ kinds: Resolution...) -> [NeedleKey] {
             plan.filter { kinds.contains($0.resolution) }.map(\.key)
         }
-        var (outcome, undone) = (FileCopier.Outcome(), Set<NeedleKey>())
+        var outcome = FileCopier.Outcome()
+        var undone = Set<NeedleKey>()
         if !options.isDryRun {
             let unreadable = try await save(
                 chosen(.saved, .uncertain), from: own, isPrimary: false)
-            (outcome.damaged, undone) = (unreadable, Set(unreadable))
+            outcome.damaged = unreadable
+            undone = Set(unreadable)
             if let primary {
                 let given = chosen(.copied, .deleted)
                 // The primary's least damaged replica is read. What even that one cannot give is

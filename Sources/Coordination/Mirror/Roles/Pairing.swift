@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// What the roles of two sites require; the numbers are indexes into the list of both.
 enum Pairing {

@@ -12,7 +12,8 @@ package struct SiteRoles: Sendable {
     let environment: any MirrorEnvironment
 
     package init(_ site: any SiteAccess, _ environment: any MirrorEnvironment) {
-        (self.site, self.environment) = (site, environment)
+        self.site = site
+        self.environment = environment
     }
 
     /// Makes the site the standby of `peer`, and returns its overview from before and its `-maxLag`.
@@ -73,12 +74,15 @@ package struct SiteRoles: Sendable {
                     + "check that -master and -peer are not swapped, "
                     + "or pass -seeded if it holds a backup of the primary")
         }
-        var (standby, primary) = (own.state, other.state)
-        (primary.pair, primary.role) = (environment.random() | 1, .primary)
+        var standby = own.state
+        var primary = other.state
+        primary.pair = environment.random() | 1
+        primary.role = .primary
         primary.generation = primary.nextGeneration(after: standby.generation)
-        (standby.pair, standby.side, standby.role, standby.generation) = (
-            primary.pair, 1 - primary.side, .standby, primary.generation
-        )
+        standby.pair = primary.pair
+        standby.side = 1 - primary.side
+        standby.role = .standby
+        standby.generation = primary.generation
         return [standby, primary].map { .join($0, maxLag: maxLag, isSeeded: isSeeded) }
     }
 

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 
 /// The planned promotion of a site, which loses no change.
@@ -20,7 +20,9 @@ package struct Switchover: Sendable {
         to site: any SiteAccess, from peer: any SiteAccess, timeout: Duration,
         _ environment: any MirrorEnvironment
     ) {
-        (sites, self.timeout, self.environment) = ([site, peer], timeout, environment)
+        sites = [site, peer]
+        self.timeout = timeout
+        self.environment = environment
     }
 
     /// Throws if the switchover would be refused; returns whether the site is the primary already.
@@ -81,7 +83,8 @@ package struct Switchover: Sendable {
     private func step(toward target: Int, mayFence: Bool) async throws(StepError) -> Step {
         let results = await sites.inParallel { site throws(StepError) in try await site.describe() }
         let all = [try results[0].get(), try results[1].get()]
-        let (own, other) = (all[target], all[1 - target])
+        let own = all[target]
+        let other = all[1 - target]
         func request(_ index: Int, _ change: SiteRequest.Change) -> Step {
             .request(index, SiteRequest(change, of: all[index], partner: all[1 - index]))
         }

@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// Gives keys of a volume the state that they have on the other site.
 ///
@@ -42,7 +42,8 @@ struct FileCopier: Sendable {
         let lanes = keys.batches(
             of: max(Self.keysPerLane, (keys.count + Self.lanes - 1) / Self.lanes))
         let results = await lanes.inParallel { keys throws(StepError) in
-            var (outcome, transfer) = (Outcome(), UInt64(0))
+            var outcome = Outcome()
+            var transfer = UInt64(0)
             let replaced = try await stream.deliver(keys) { pieces, offset throws(StepError) in
                 if offset == 0 { transfer = stream.throttle.environment.random() }
                 if pieces.contains(where: { $0.condition == .absent }) { outcome.hasAbsent = true }
@@ -69,7 +70,8 @@ struct FileCopier: Sendable {
         var request = CopyRequest(
             volume: target.entry.volume, openID: target.entry.openID, generation: generation,
             files: files)
-        (request.transfer, request.offset) = (transfer, offset)
+        request.transfer = transfer
+        request.offset = offset
         let results: [CopyRequest.Outcome]
         do {
             results = try await target.site.copy(request, to: target.server)

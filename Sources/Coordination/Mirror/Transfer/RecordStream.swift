@@ -1,5 +1,5 @@
-internal import Model
-internal import ReplicaControl
+import Model
+import ReplicaControl
 
 /// Fetches records from a replica: small ones in batches, and large ones piece by piece.
 struct RecordStream: Sendable {
@@ -15,14 +15,16 @@ struct RecordStream: Sendable {
     var bytesPerFile: UInt64
 
     init(_ source: SiteReplica, _ throttle: Throttle) {
-        (self.source, self.throttle, bytesPerFile) = (source, throttle, source.bytesPerFile)
+        self.source = source
+        self.throttle = throttle
+        bytesPerFile = source.bytesPerFile
     }
 
     /// Delivers the records, and returns how many stayed unfinished because they were replaced.
     func deliver(_ keys: [NeedleKey], to sink: Sink) async throws(StepError) -> Int {
-        var (rest, size, replaced) = (
-            keys[...], Int(min(bytesPerFile, UInt64(PeerRead.byteLimit))), 0
-        )
+        var rest = keys[...]
+        var size = Int(min(bytesPerFile, UInt64(PeerRead.byteLimit)))
+        var replaced = 0
         while !rest.isEmpty {
             // Keys whose records do not fit into the reply would cross the link again.
             let asked = Array(
@@ -36,11 +38,13 @@ struct RecordStream: Sendable {
                         .failed, "\(source.server) sent records that were not asked for")
                 }
                 if first.condition == .present, first.bytes.count < first.length {
-                    (pieces, unfinished) = ([first], first)
+                    pieces = [first]
+                    unfinished = first
                 }
                 try await sink(pieces, 0)
                 let bytes = pieces.reduce(0) { $0 + $1.bytes.count }
-                (rest, size) = (rest.dropFirst(pieces.count), bytes / pieces.count)
+                rest = rest.dropFirst(pieces.count)
+                size = bytes / pieces.count
                 return bytes
             }
             if let unfinished, try await !finish(unfinished, sink) { replaced += 1 }
@@ -50,7 +54,8 @@ struct RecordStream: Sendable {
 
     private func finish(_ first: PeerReadReply.Piece, _ sink: Sink) async throws(StepError) -> Bool
     {
-        var (offset, isSame) = (UInt64(first.bytes.count), true)
+        var offset = UInt64(first.bytes.count)
+        var isSame = true
         func next() async throws(StepError) -> Int {
             let piece = try await source.read(.records([first.key], offset: offset)).pieces.first
             // The receiver notices by the checksum if another record has the same length.

@@ -1,5 +1,5 @@
-internal import ReplicaControl
-internal import Synchronization
+import ReplicaControl
+import Synchronization
 
 /// Shares the link among transfers, in their order of arrival.
 ///
@@ -25,7 +25,8 @@ final class Throttle: Sendable {
 
     /// Creates a throttle; a rate of 0 is unlimited.
     init(bytesPerSecond: Double, _ environment: any MirrorEnvironment) {
-        (self.bytesPerSecond, self.environment) = (bytesPerSecond, environment)
+        self.bytesPerSecond = bytesPerSecond
+        self.environment = environment
         state = Mutex(State(paidAt: environment.now))
     }
 
@@ -40,7 +41,8 @@ final class Throttle: Sendable {
     func run(estimate: Int, _ body: () async throws(StepError) -> Int) async throws(StepError) {
         try await admit(estimate)
         let began = environment.now
-        var (bytes, isLost) = (estimate, false)
+        var bytes = estimate
+        var isLost = false
         defer {
             let time = environment.now - began
             state.withLock { [bytes, isLost] state in

@@ -48,7 +48,8 @@ struct EntryLog: Sendable {
     ///
     /// Returns the log's last index if all those entries together are smaller.
     func firstIndex(costing bytes: Int, after start: LogIndex) -> LogIndex {
-        var (low, high) = (min(start, lastIndex), lastIndex)
+        var low = min(start, lastIndex)
+        var high = lastIndex
         while low < high {
             let middle = low + (high - low) / 2
             if cost(after: start, through: middle) < bytes {

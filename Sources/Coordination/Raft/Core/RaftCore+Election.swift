@@ -65,7 +65,9 @@ extension RaftCore {
     /// election would wait for the same disk.
     mutating func voteGranted(by voter: NodeID) {
         if role == .preCandidate, let votes = timedOutVotes {
-            (role, granted, timedOutVotes) = (.candidate, votes, nil)
+            role = .candidate
+            granted = votes
+            timedOutVotes = nil
         }
         if role == .candidate { recordVote(of: voter) }
     }

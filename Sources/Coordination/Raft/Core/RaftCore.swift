@@ -195,7 +195,8 @@ public struct RaftCore: Sendable {
     /// Records that a batch and all earlier ones are durable.
     public mutating func persisted(_ batch: UInt64, now: Milliseconds) {
         advance(now)
-        let (busySince, wasVoting) = (persistence.busySince, isVotePending)
+        let busySince = persistence.busySince
+        let wasVoting = isVotePending
         if let snapshot = persistence.acknowledge(batch, log: log, now: self.now) {
             install = snapshot
         }

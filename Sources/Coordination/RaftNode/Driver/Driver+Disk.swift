@@ -33,7 +33,8 @@ extension Driver {
                 "the disk of the Raft log is slow: commits and elections take longer; check the "
                     + "disk of -mdir",
                 metadata: ["milliseconds": "\(took)"])
-            (disk.warnedAt, disk.isSlow) = (time, true)
+            disk.warnedAt = time
+            disk.isSlow = true
         } else if disk.isSlow, !timing.isDiskSlow {
             logger.notice("the disk of the Raft log has recovered")
             disk.isSlow = false

@@ -21,7 +21,8 @@ struct SnapshotPart: Sendable, Hashable {
         try input.version(SnapshotPart.version)
         sequence = try input.integer()
         for _ in 0..<(try input.integer(UInt32.self)) {
-            let (number, page) = (try input.integer(UInt64.self), try input.block())
+            let number = try input.integer(UInt64.self)
+            let page = try input.block()
             guard number < Snapshot.pageNumberLimit, page.count <= Snapshot.pageByteLimit else {
                 throw input.invalid("page \(number)", "\(page.count) bytes")
             }

@@ -1,6 +1,6 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Model
+import Needles
+import ReplicaControl
 
 /// Chooses the winning version of each differing key, and applies it to the local replica.
 struct DifferenceCopier {
@@ -62,10 +62,12 @@ struct DifferenceCopier {
         func rank(_ state: Key) -> (UInt64, Int, UInt64) {
             (state.appendTime, state.isDeleted ? 1 : 0, state.content ?? 0)
         }
-        var (best, source) = (row.own, Int?.none)
+        var best = row.own
+        var source = Int?.none
         for case (let position, let state?) in row.others.enumerated()
         where best.map({ rank($0) < rank(state) }) ?? true {
-            (best, source) = (state, position)
+            best = state
+            source = position
         }
         return source
     }

@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import ReplicaControl
+import Synchronization
 
 /// Identifies the version of a file in a damaged record, so that an intact record can be found on
 /// another replica.
@@ -33,7 +33,8 @@ extension Reconciler {
         from peers: [ReplicaPeer], readsAll: Bool
     ) async throws(StepError) -> (files: UInt64, unresolved: UInt64) {
         let volume = access.volume
-        var (files, readsAll) = (UInt64(0), readsAll)
+        var files = UInt64(0)
+        var readsAll = readsAll
         while true {
             let found =
                 readsAll ? try await access.run(isLong: true) { try $0.verifyRecords() } : nil
@@ -60,7 +61,8 @@ extension Reconciler {
     ) async throws(StepError) -> (repaired: UInt64, unconfirmedKeys: Set<NeedleKey>) {
         guard !keys.isEmpty, !peers.isEmpty else { return (0, []) }
         try await access.prepareFingerprints()
-        var (repaired, unconfirmedKeys) = (UInt64(0), Set<NeedleKey>())
+        var repaired = UInt64(0)
+        var unconfirmedKeys = Set<NeedleKey>()
         for start in stride(from: 0, to: keys.count, by: PeerRead.keyLimit) {
             let batch = try await heal(
                 batch: Array(keys[start...].prefix(PeerRead.keyLimit)), from: peers)
@@ -73,7 +75,8 @@ extension Reconciler {
     private func heal(
         batch keys: [NeedleKey], from peers: [ReplicaPeer]
     ) async throws(StepError) -> (repaired: UInt64, unconfirmedKeys: Set<NeedleKey>) {
-        let (volume, repaired) = (access.volume, Counter())
+        let volume = access.volume
+        let repaired = Counter()
         let (states, versions) = try await access.run {
             try Reconciler.versions(of: keys, in: $0)
         }

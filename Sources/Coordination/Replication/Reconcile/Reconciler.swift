@@ -1,6 +1,6 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Model
+import Needles
+import ReplicaControl
 
 /// Brings the local replica in sync with its peers, compares it with them, or repairs its damage.
 ///
@@ -29,7 +29,8 @@ struct Reconciler {
     func run(
         _ reconciliation: Reconciliation
     ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
-        let (rule, sources) = (reconciliation.rule, reconciliation.sources)
+        let rule = reconciliation.rule
+        let sources = reconciliation.sources
         guard rule != .mirror || !sources.isEmpty else {
             throw StepError(.refused, "volume \(access.volume.id): there is no replica to mirror")
         }
@@ -128,9 +129,8 @@ struct Reconciler {
                     // Hash the local metadata with the peer's data. The result equals the peer's
                     // hash (fingerprint) only if the metadata is the same.
                     var mixed = NeedleContent(copying: own, body: other.content.body)
-                    (mixed.isCompressed, mixed.checksum) = (
-                        other.content.isCompressed, other.content.checksum
-                    )
+                    mixed.isCompressed = other.content.isCompressed
+                    mixed.checksum = other.content.checksum
                     let fingerprint = volume.fingerprint(
                         key: key, cookie: own.cookie, content: mixed)
                     return fingerprint == other.fingerprint

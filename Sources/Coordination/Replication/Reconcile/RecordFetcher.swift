@@ -1,6 +1,6 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Model
+import Needles
+import ReplicaControl
 
 /// A file fetched from another replica, with a verified checksum.
 struct FetchedRecord: Sendable {
@@ -22,8 +22,11 @@ struct FetchedRecord: Sendable {
         let change =
             if case .deleteOrEmpty = record.change { record.emptied.change } else { record.change }
         guard case .write(let content) = change else { throw .invalid("it is a delete") }
-        (key, cookie, self.content) = (record.key, record.cookie, content)
-        (self.length, self.appendTime) = (length, appendTime)
+        key = record.key
+        cookie = record.cookie
+        self.content = content
+        self.length = length
+        self.appendTime = appendTime
         fingerprint = volume.fingerprint(key: key, cookie: cookie, content: content)
     }
 }
@@ -84,7 +87,8 @@ struct RecordFetcher {
         do { return try await next() } catch {
             guard error.kind == .failed else { return nil }
             if batchSize == 1 || keys.count == 1 { keys.removeFirst() }
-            (batchSize, partial) = (1, nil)
+            batchSize = 1
+            partial = nil
             return []
         }
     }

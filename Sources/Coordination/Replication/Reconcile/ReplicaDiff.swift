@@ -1,5 +1,5 @@
 package import Model
-internal import Needles
+import Needles
 package import ReplicaControl
 
 /// Answers queries about one replica, wherever that is.
@@ -67,7 +67,8 @@ package struct ReplicaDiff {
 
     /// Creates a diff; without peers, every live file counts as a difference.
     package init(own: any ReplicaReader, peers: [any ReplicaReader]) {
-        (self.own, self.peers) = (own, peers)
+        self.own = own
+        self.peers = peers
     }
 
     /// Creates a diff of the local replica.
@@ -94,7 +95,8 @@ package struct ReplicaDiff {
     ) async throws(StepError) {
         let sections = try await own.read(.sections(keys)).ranges
         guard let last = sections.last?.keys.upperBound, !peers.isEmpty else {
-            (suspect, uncompared) = ([keys], nil)
+            suspect = [keys]
+            uncompared = nil
             return
         }
         uncompared = keys.after(last)

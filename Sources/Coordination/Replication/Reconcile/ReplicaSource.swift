@@ -1,6 +1,6 @@
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Model
+import Needles
+import ReplicaControl
 
 /// Serves key lists, records and digests (hashes of key ranges) of the local replica to its peers.
 struct ReplicaSource {
@@ -45,9 +45,8 @@ struct ReplicaSource {
                 let found = try volume.changes(
                     inFile: position.file, after: position.offset, limit: PeerRead.keyLimit)
             else { break }
-            (reply.keys, reply.end) = (
-                listed(found.states), DataPosition(file: position.file, offset: found.end)
-            )
+            reply.keys = listed(found.states)
+            reply.end = DataPosition(file: position.file, offset: found.end)
         case .changing:
             throw .invalid("volume \(volume.id): only its server knows the changes under way")
         }
@@ -74,15 +73,15 @@ struct ReplicaSource {
         var found = listed(states)
         for (index, state) in states.enumerated() {
             let identity = try volume.identity(of: state)
-            (found[index].cookie, found[index].lastSecond) = (
-                identity.cookie, identity.lastSecond ?? 0
-            )
+            found[index].cookie = identity.cookie
+            found[index].lastSecond = identity.lastSecond ?? 0
         }
         return found
     }
 
     private func listed(_ states: [KeyState]) -> [PeerReadReply.Key] {
-        let (damaged, isIncomplete) = (Set(volume.damagedKeys), volume.isIncomplete)
+        let damaged = Set(volume.damagedKeys)
+        let isIncomplete = volume.isIncomplete
         return states.map {
             PeerReadReply.Key(
                 key: $0.key, fingerprint: $0.fingerprint,
@@ -94,7 +93,8 @@ struct ReplicaSource {
     }
 
     private func digests(of all: [ClosedRange<NeedleKey>]) throws(NeedleError) -> [RangeDigest] {
-        var (ranges, rest) = ([RangeDigest](), all[...])
+        var ranges = [RangeDigest]()
+        var rest = all[...]
         while ranges.count < PeerRead.rangeLimit, let keys = rest.popFirst() {
             let range = try digest(of: keys, limit: ReplicaDiff.keysPerRange)
             ranges.append(range)
@@ -202,10 +202,12 @@ struct ReplicaSource {
         case .absent: break
         case .damaged(let remains):
             piece.condition = .damaged
-            (piece.length, piece.checksums) = (remains.length, remains.checksums)
+            piece.length = remains.length
+            piece.checksums = remains.checksums
         case .intact(let record):
             piece.condition = .present
-            (piece.version, piece.appendTime) = (record.version, record.appendTime)
+            piece.version = record.version
+            piece.appendTime = record.appendTime
             piece.length = record.length
             piece.bytes = try record.bytes(from: offset, limit: PeerRead.byteLimit)
         }

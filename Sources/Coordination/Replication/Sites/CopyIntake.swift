@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// A write or delete that comes from the other site of a mirror.
 package final class FileCopy: Sendable {
@@ -14,7 +14,9 @@ package final class FileCopy: Sendable {
         _ change: ReconciledChange, generation: UInt64,
         condition: (before: UInt64, after: UInt64)? = nil
     ) {
-        (self.change, self.generation, self.condition) = (change, generation, condition)
+        self.change = change
+        self.generation = generation
+        self.condition = condition
     }
 
     /// Applies the change to one replica; if it `isRepeated`, its own result is no obstacle.
@@ -55,16 +57,16 @@ package final class CopyIntake: Sendable {
     private let state = Mutex(State())
 
     package init(_ host: ReplicaHost, submit: @escaping Submit) {
-        (self.host, self.submit) = (host, submit)
+        self.host = host
+        self.submit = submit
     }
 
     package var busyVolumes: [VolumeID] { state.withLock { Array($0.requests.keys) } }
 
     /// Returns an outcome for each file; after an error, any of them may have been applied.
     package func take(_ request: CopyRequest) async throws(StepError) -> [CopyRequest.Outcome] {
-        let (id, volume) = (
-            request.volume, try host.addressed(request.volume, request.openID).volume
-        )
+        let id = request.volume
+        let volume = try host.addressed(request.volume, request.openID).volume
         if let reason = host.site.refusal(generation: request.generation) {
             throw StepError(.stale, reason)
         }
@@ -102,7 +104,8 @@ package final class CopyIntake: Sendable {
         _ record: RecordFetcher.Outcome, _ file: CopyRequest.File, _ generation: UInt64,
         to volume: Volume
     ) async throws(StepError) -> CopyRequest.Outcome {
-        var (change, fingerprint) = (ReconciledChange.delete(file.piece.key), UInt64(0))
+        var change = ReconciledChange.delete(file.piece.key)
+        var fingerprint = UInt64(0)
         switch record {
         case .absent: break
         case .intact(let record):

@@ -1,7 +1,7 @@
 package import Model
-internal import Needles
+import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// Tells mirror processes which replicas of a server have changed, without looking at the others.
 package final class ReplicaFeed: Sendable {
@@ -21,7 +21,9 @@ package final class ReplicaFeed: Sendable {
         _ host: ReplicaHost, _ intake: CopyIntake,
         takeChanged: @escaping @Sendable () -> Set<VolumeID>
     ) {
-        (self.host, self.intake, self.takeChanged) = (host, intake, takeChanged)
+        self.host = host
+        self.intake = intake
+        self.takeChanged = takeChanged
         state = Mutex(State(log: ChangeLog(id: host.environment.random())))
     }
 
@@ -55,7 +57,9 @@ package final class ReplicaFeed: Sendable {
         var entry = ReplicaEntry(
             volume: id, directory: DirectoryID(host.environment.directoryID(of: volume)),
             openID: status.openID)
-        (entry.epoch, entry.phase, entry.isBusy) = (status.epoch, status.phase, isBusy)
+        entry.epoch = status.epoch
+        entry.phase = status.phase
+        entry.isBusy = isBusy
         entry.isCurrent = status.isCurrent && !status.isIncomplete
         let info = volume.info
         entry.hasTTL = !info.ttl.isNone

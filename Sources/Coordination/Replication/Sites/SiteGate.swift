@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
+import Model
+import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// A volume server's knowledge of its site's role, which decides whose changes replicas admit.
 ///

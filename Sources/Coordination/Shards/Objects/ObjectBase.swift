@@ -1,7 +1,7 @@
-internal import Model
-internal import Needles
-internal import Platform
-internal import Synchronization
+import Model
+import Needles
+import Platform
+import Synchronization
 
 /// Reads a base from its parts in the object store.
 ///
@@ -14,9 +14,9 @@ struct ObjectBase: BaseSource {
     init(_ encoding: Encoding, of volume: VolumeID, in store: any ObjectStore) {
         precondition(
             encoding.kind == .objects && encoding.isComplete, "the encoding describes no objects")
-        (self.encoding, self.store, folder) = (
-            encoding, store, ObjectFolder(volume: volume, encoding: encoding.id)
-        )
+        self.encoding = encoding
+        self.store = store
+        folder = ObjectFolder(volume: volume, encoding: encoding.id)
     }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
@@ -24,10 +24,8 @@ struct ObjectBase: BaseSource {
         while done < buffer.count {
             let (part, start) = (offset + UInt64(done)).quotientAndRemainder(
                 dividingBy: UInt64(encoding.pageSize))
-            let (key, count) = (
-                folder.key(ofPart: part),
-                min(buffer.count - done, Int(encoding.pageSize) - Int(start))
-            )
+            let key = folder.key(ofPart: part)
+            let count = min(buffer.count - done, Int(encoding.pageSize) - Int(start))
             do {
                 try unsafe store.read(
                     key, at: start, into: .init(rebasing: buffer[done..<done + count]))
@@ -41,7 +39,8 @@ struct ObjectBase: BaseSource {
 
     /// Checks by a listing that every part is there with its size, and downloads nothing.
     func verify(isCancelled: () -> Bool) throws(BaseError) {
-        var (lacking, isArchived) = (Set(0..<encoding.partCount), false)
+        var lacking = Set(0..<encoding.partCount)
+        var isArchived = false
         do {
             try store.list(prefix: folder.prefix) { object in
                 guard let (place, part) = ObjectFolder.parse(object.key), place == folder,

@@ -1,8 +1,8 @@
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// Uploads data files to the object store, as plain parts.
 package final class ObjectWriter: Sendable {
@@ -13,7 +13,8 @@ package final class ObjectWriter: Sendable {
     private let begun = Mutex<Set<EncodingID>>([])
 
     package init(partBytes: UInt32 = 16 << 20, lanes: Int = 4) {
-        (self.partBytes, self.lanes) = (partBytes, lanes)
+        self.partBytes = partBytes
+        self.lanes = lanes
     }
 
     /// Uploads the replica as it is now, and returns the complete encoding.
@@ -30,7 +31,8 @@ package final class ObjectWriter: Sendable {
 
         let snapshot = try volume.snapshotForBase(acceptsThin: true)
         var encoding = pending
-        (encoding.baseSize, encoding.pageSize) = ((snapshot.length + 7) / 8 * 8, partBytes)
+        encoding.baseSize = (snapshot.length + 7) / 8 * 8
+        encoding.pageSize = partBytes
         guard encoding.partCount <= ObjectFolder.partLimit else {
             throw StepError(
                 .refused, "volume \(volume.id) is too large for \(ObjectFolder.partLimit) objects")
@@ -44,7 +46,8 @@ package final class ObjectWriter: Sendable {
         _ snapshot: DataSnapshot, as encoding: Encoding, into folder: ObjectFolder,
         of store: any ObjectStore, _ progress: ShardProgress
     ) throws -> UInt32 {
-        var (checksum, calls) = (UInt32(0), [BackgroundCall<Result<Void, any Error>>]())
+        var checksum = UInt32(0)
+        var calls = [BackgroundCall<Result<Void, any Error>>]()
         let isOver = Atomic(false)
         defer {
             isOver.store(true, ordering: .relaxed)
@@ -54,7 +57,8 @@ package final class ObjectWriter: Sendable {
             // The first part tests the bucket, and the last one shows that the folder is complete.
             let isAlone = lanes == 1 || part == 0 || part == encoding.partCount - 1
             while calls.count >= (isAlone ? 1 : lanes) { try calls.removeFirst().wait().get() }
-            let (key, range) = (folder.key(ofPart: part), encoding.range(ofPart: part))
+            let key = folder.key(ofPart: part)
+            let range = encoding.range(ofPart: part)
             let bytes = try unsafe [UInt8](unsafeUninitializedCapacity: range.count) {
                 buffer, count in
                 try unsafe snapshot.read(

@@ -1,6 +1,6 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
+import Erasure
+import Model
+import ReplicaControl
 
 /// The live files of a volume whose SeaweedFS shards are frozen, according to all holders.
 ///
@@ -17,7 +17,8 @@ struct FrozenIndex {
     private var deleted: Set<NeedleKey> = []
 
     init(_ extraction: ShardExtraction, _ peers: UnconvertedPeers) throws {
-        (self.extraction, self.peers) = (extraction, peers)
+        self.extraction = extraction
+        self.peers = peers
         let all = extraction.sources.onePerServer.map(\.server)
         let query = UnconvertedRequest.Query.index(frozenAs: extraction.encoding.id, firstRow: .max)
         let replies = try peers.ask(all.map { ($0, query) }, isPatient: true).map { try $0.get() }
@@ -39,7 +40,9 @@ struct FrozenIndex {
                 "volume \(extraction.volume.id): no server has its .ecx file; put a copy beside "
                     + "the shards, and restart that server")
         }
-        (self.settings, self.rowCount, servers) = (settings, rowCount, indexed.map(\.server))
+        self.settings = settings
+        self.rowCount = rowCount
+        servers = indexed.map(\.server)
         shardSize = same.map(\.reply.shardSize).max() ?? 0
         for holder in holders where !settings.matches(encodedAt: holder.settings.encodedAt) {
             try extraction.tolerate("the shards on \(holder.server) are of another encoding")

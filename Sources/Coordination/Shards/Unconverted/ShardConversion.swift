@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import Needles
-internal import ReplicaControl
+import Erasure
+import Model
+import Needles
+import ReplicaControl
 
 /// Builds a plain replica from the verified records in frozen SeaweedFS shards; blocks.
 struct ShardConversion {
@@ -28,8 +28,10 @@ struct ShardConversion {
         _ environment: any UnconvertedEnvironment, pacer: Pacer,
         progress: @escaping (UInt64) throws -> Void
     ) throws {
-        (self.extraction, self.environment) = (extraction, environment)
-        (self.pacer, self.progress) = (pacer, progress)
+        self.extraction = extraction
+        self.environment = environment
+        self.pacer = pacer
+        self.progress = progress
         let peers = UnconvertedPeers(
             extraction.volume, local: local, fixed: extraction.sources, environment)
         index = try FrozenIndex(extraction, peers)
@@ -39,7 +41,9 @@ struct ShardConversion {
 
     /// Builds the replica, and returns the number of files that it records as lost.
     mutating func run() throws -> UInt64 {
-        let (index, extraction, environment) = (index, extraction, environment)
+        let index = index
+        let extraction = extraction
+        let environment = environment
         let superBlock = try readSuperBlock()
         version = superBlock[0]
         var bytes = UInt64(superBlock.count)
@@ -143,7 +147,8 @@ struct ShardConversion {
 
     private mutating func advance(by bytes: Int) throws {
         processed += UInt64(bytes)
-        let (report, done) = (progress, processed / 2)
+        let report = progress
+        let done = processed / 2
         pacer.pay(bytes) { (try? report(done)) == nil }
         try report(done)
     }

@@ -1,6 +1,6 @@
-internal import Erasure
-internal import Model
-internal import Needles
+import Erasure
+import Model
+import Needles
 package import Platform
 
 /// A data directory that may contain SeaweedFS's shards.

@@ -1,11 +1,11 @@
-internal import Replication
-internal import Erasure
+import Replication
+import Erasure
 package import Log
 package import Model
 package import Needles
-internal import Platform
+import Platform
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// A server's shards in SeaweedFS's format, which are served as they are until they are converted.
 ///
@@ -76,7 +76,10 @@ package final class UnconvertedHost: Sendable {
         let expiring = volumes.values.map(\.shards).filter { $0.settings.expiresAt > 0 }.sorted {
             ($0.settings.expiresAt, $0.name.id) < ($1.settings.expiresAt, $1.name.id)
         }
-        state.withLock { [volumes] in ($0.volumes, $0.expiring) = (volumes, expiring) }
+        state.withLock { [volumes] in
+            $0.volumes = volumes
+            $0.expiring = expiring
+        }
         publish(Set(ids))
     }
 

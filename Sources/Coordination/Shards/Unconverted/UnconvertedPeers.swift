@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Finds and calls the other holders of one volume's SeaweedFS shards; its methods block.
 final class UnconvertedPeers: Sendable {
@@ -62,7 +62,8 @@ final class UnconvertedPeers: Sendable {
         var replies = remote.isEmpty ? [] : environment.send(remote, isPatient: isPatient)[...]
         // A server that fails at once is asked again by the next read. It may be back by then, and
         // be the only one that SeaweedFS has told of a delete.
-        let (end, longestQuickFailure) = (environment.now, Duration.milliseconds(400))
+        let end = environment.now
+        let longestQuickFailure = Duration.milliseconds(400)
         let until = end - start > longestQuickFailure ? end + UnconvertedPeers.silentTime : nil
         return zip(calls, queries).map { call, asked in
             guard let call else {
@@ -100,7 +101,10 @@ final class UnconvertedPeers: Sendable {
             let refusal = StepError(
                 .unreachable, "the master lists no server for volume \(name.id), try again")
             // No other server can take the reads, and the next heartbeat may end the refusal.
-            state.withLock { ($0.refusal, $0.refreshAt) = (refusal, nil) }
+            state.withLock {
+                $0.refusal = refusal
+                $0.refreshAt = nil
+            }
             throw refusal
         }
         let isNamed = servers.contains(where: environment.isLocal)
@@ -147,7 +151,8 @@ final class UnconvertedPeers: Sendable {
     /// Copies the deletes that this server missed, and returns whether all holders answered.
     private func catchUp() -> Bool {
         guard let local else { return true }
-        let (now, journals) = (environment.now, state.withLock { $0.journals })
+        let now = environment.now
+        let journals = state.withLock { $0.journals }
         let answering = locations(isPatient: false)
         let due = answering.onePerServer.filter { journals[$0.server]?.readAt ?? now <= now }
         // The journal of another encoding may list a file that was uploaded again later.

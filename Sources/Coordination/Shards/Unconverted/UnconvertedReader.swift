@@ -1,7 +1,7 @@
-internal import Erasure
-internal import Model
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import ReplicaControl
+import Synchronization
 
 /// Reads a data file from SeaweedFS's shards in one particular way; its methods block.
 ///
@@ -111,8 +111,11 @@ final class UnconvertedReader: Sendable {
             _ reader: UnconvertedReader, offset: UInt64, length: Int, key: NeedleKey,
             isPatient: Bool
         ) {
-            (self.reader, self.offset, self.length) = (reader, offset, length)
-            (self.key, self.isPatient) = (key, isPatient)
+            self.reader = reader
+            self.offset = offset
+            self.length = length
+            self.key = key
+            self.isPatient = isPatient
             let ratio = reader.settings.ratio
             stripe = UncheckedStripe(ratio)
             untried = (reader.peers.local?.numbers ?? []).map { ($0, nil) }
@@ -123,7 +126,8 @@ final class UnconvertedReader: Sendable {
         /// Reads copies until `count` shards are present or no copy is left.
         mutating func fetch(upTo count: Int, only wanted: Int? = nil) throws(Failure) {
             while true {
-                var (taken, batch) = (Set(stripe.present), [Copy]())
+                var taken = Set(stripe.present)
+                var batch = [Copy]()
                 for copy in untried
                 where taken.count < count && wanted ?? copy.number == copy.number {
                     if taken.insert(copy.number).inserted { batch.append(copy) }

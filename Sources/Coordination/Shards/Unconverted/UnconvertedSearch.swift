@@ -1,6 +1,6 @@
-internal import Erasure
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import ReplicaControl
+import Synchronization
 
 /// Tries the ways of reading a record from SeaweedFS's shards until one gives an intact record.
 final class UnconvertedSearch: Sendable {

@@ -1,9 +1,9 @@
-internal import Erasure
-internal import Model
-internal import Needles
-internal import Platform
-internal import ReplicaControl
-internal import Synchronization
+import Erasure
+import Model
+import Needles
+import Platform
+import ReplicaControl
+import Synchronization
 
 /// This server's files of one volume that SeaweedFS has erasure-coded; methods that throw block.
 final class UnconvertedShards: Sendable {
@@ -57,7 +57,8 @@ final class UnconvertedShards: Sendable {
             }
         }
         guard let size = state.shards.values.map(\.size).max() else { return nil }
-        (name, shardSize) = (files[0].name.volume, size)
+        name = files[0].name.volume
+        shardSize = size
         settingsBytes = newest?.bytes ?? []
         settings = UnconvertedSettings(settingsBytes)
         index = files.filter(\.isIndex).max { $0.size < $1.size }.flatMap { file in
@@ -95,12 +96,15 @@ final class UnconvertedShards: Sendable {
         let deletes = state.withLock { $0.isLoaded ? UInt64($0.journal.count) : initialDeletes }
         var entries: [Int: UnconvertedShardEntry] = [:]
         for (number, file) in shards {
-            let (place, type) = (file.directory.number, file.directory.diskType)
+            let place = file.directory.number
+            let type = file.directory.diskType
             var entry = entries[place] ?? .init(name, diskID: UInt32(place), diskType: type)
             entry.numbers |= 1 << number
             entry.sizes.append(file.size)
-            (entry.expiresAt, entry.encodedAt) = (settings.expiresAt, settings.encodedAt)
-            (entry.ratio, entry.fileCount) = (settings.ratio, index?.shape.rowCount ?? 0)
+            entry.expiresAt = settings.expiresAt
+            entry.encodedAt = settings.encodedAt
+            entry.ratio = settings.ratio
+            entry.fileCount = index?.shape.rowCount ?? 0
             // Every holder records every delete, so only one of them may count it.
             if number == 0 { entry.deleteCount = deletes }
             entries[place] = entry
@@ -114,8 +118,11 @@ final class UnconvertedShards: Sendable {
         return shards.map { number, file in
             var status = ShardStatus(
                 ShardID(volume: name.id, encoding: freeze.encoding, number: number))
-            (status.collection, status.diskID) = (name.collection, UInt32(file.directory.number))
-            (status.ratio, status.size, status.nonce) = (settings.ratio, file.size, freeze.nonce)
+            status.collection = name.collection
+            status.diskID = UInt32(file.directory.number)
+            status.ratio = settings.ratio
+            status.size = file.size
+            status.nonce = freeze.nonce
             return status
         }
     }
@@ -172,9 +179,11 @@ final class UnconvertedShards: Sendable {
             guard freeze?.encoding == encoding else {
                 throw StepError(.stale, "volume \(name.id) is not frozen for this conversion")
             }
-            (reply.settings, reply.shardSize) = (settingsBytes, shardSize)
+            reply.settings = settingsBytes
+            reply.shardSize = shardSize
             guard let index else { break }
-            (reply.rowBytes, reply.rowCount) = (index.shape.rowBytes, index.shape.rowCount)
+            reply.rowBytes = index.shape.rowBytes
+            reply.rowCount = index.shape.rowCount
             reply.bytes = try access(index.file) { try index.shape.page(at: first, of: $0.open()) }
         }
         return reply
@@ -236,7 +245,8 @@ final class UnconvertedShards: Sendable {
             let places = hasIndex ? files.filter(\.isIndex) : [shard]
             for journal in places.map({ $0.sibling(.journal) }) {
                 try access(journal) { _ in
-                    let (disk, path) = (journal.disk, journal.path)
+                    let disk = journal.disk
+                    let path = journal.path
                     let file = try disk.open(path, disk.exists(path) ? .readWrite : .create)
                     if try file.length() == 0 { try disk.syncDirectory(journal.folder) }
                     if !files.contains(where: { $0.path == path }) { files.append(journal) }

@@ -1,10 +1,10 @@
-internal import Replication
-internal import Erasure
-internal import Log
+import Replication
+import Erasure
+import Log
 package import Model
 package import Needles
 package import ReplicaControl
-internal import Synchronization
+import Synchronization
 
 /// What a holder has found out about a file that is to be deleted.
 package struct UnconvertedDeletion: Sendable {

@@ -1,6 +1,6 @@
-internal import CNGHTTP2
-internal import Sockets
-internal import WireMessages
+import CNGHTTP2
+import Sockets
+import WireMessages
 
 /// The client side of a gRPC call, including its wait for a connection; confined to one event loop.
 final class ClientCall {
@@ -113,7 +113,8 @@ final class ClientCall {
         outbox?.end(
             error as? RPCError ?? RPCError(code: .unavailable, message: "the call has ended"))
         // Break the reference cycles.
-        (inbox, outbox) = (nil, nil)
+        inbox = nil
+        outbox = nil
         if let stream, let session = stream.session {
             // Servers rate-limit resets, so do not reset a stream that both sides have finished.
             if !stream.hasInputEnded || !stream.isFinished || stream.outgoing.count > 0 {

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Model
-internal import Sockets
+import Bytes
+import Model
+import Sockets
 
 /// A gRPC connection to another server, confined to its event loop.
 final class ClientConnection: HTTP2Connection {

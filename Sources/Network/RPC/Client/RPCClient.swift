@@ -13,7 +13,9 @@ public struct RPCClient: Sendable {
     private static let attempts = 8
 
     package init(channel: OnLoop<ClientChannel>, timeout: Duration?, identity: String? = nil) {
-        (self.channel, self.timeout, self.identity) = (channel, timeout, identity)
+        self.channel = channel
+        self.timeout = timeout
+        self.identity = identity
     }
 
     /// Makes a unary call without creating a task; `completion` is called once, and must not block.
@@ -119,7 +121,9 @@ private struct OpenCall: Sendable {
                 loop: loop, identity: client.identity), on: loop)
         let inbox = Inbox { count in call.run { $0.release(count) } }
         let outbox = Outbox { call.run { $0.fetch() } }
-        (self.call, self.inbox, self.outbox) = (call, inbox, outbox)
+        self.call = call
+        self.inbox = inbox
+        self.outbox = outbox
         client.channel.run { channel in
             call.here.attach(inbox, request == nil ? outbox : nil)
             channel.start(call.here)

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Sockets
-internal import WireMessages
+import Bytes
+import Sockets
+import WireMessages
 
 /// Connects an HTTP/2 session to a socket, and detects dead peers with keepalive pings.
 ///

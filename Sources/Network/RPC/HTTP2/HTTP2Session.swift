@@ -1,5 +1,5 @@
-internal import Bytes
-internal import CNGHTTP2
+import Bytes
+import CNGHTTP2
 
 /// Wraps the nghttp2 state machine of one HTTP/2 connection, without I/O or timers.
 ///
@@ -123,10 +123,8 @@ class HTTP2Session {
         isHTTP2 = taken != Int(NGHTTP2_ERR_BAD_CLIENT_MAGIC.rawValue)
         guard taken == bytes.readableBytes else { return false }
         guard idleFramesLeft < 0 else { return true }
-        let (frames, calls) = (
-            HTTP2Session.idleFramesPerSecond,
-            HTTP2Session.idleFramesPerSecond / HTTP2Session.idleFramesPerReset
-        )
+        let frames = HTTP2Session.idleFramesPerSecond
+        let calls = HTTP2Session.idleFramesPerSecond / HTTP2Session.idleFramesPerReset
         submitGoAway(
             NGHTTP2_ENHANCE_YOUR_CALM,
             "too many control frames: send at most \(frames) pings a second, and cancel at most "
@@ -219,7 +217,8 @@ class HTTP2Session {
     /// Fails all streams after the connection has closed.
     func end() {
         let rest = streams.values
-        (streams, latest) = ([:], nil)
+        streams = [:]
+        latest = nil
         for stream in rest { stream.end(NGHTTP2_CONNECT_ERROR) }
     }
 }

@@ -1,5 +1,5 @@
-internal import CNGHTTP2
-internal import WireMessages
+import CNGHTTP2
+import WireMessages
 
 /// The HTTP/2 stream of one gRPC call: splits input into messages, and queues output.
 ///
@@ -199,7 +199,8 @@ struct OutgoingMessages {
             offset += part
             guard offset == messages[first].count else { return }
             messages[first] = []
-            (first, offset) = (first + 1, 0)
+            first += 1
+            offset = 0
             // Compact periodically, or a queue that never drains would grow without bound.
             guard first == messages.count || first == 64 else { continue }
             messages.removeFirst(first)

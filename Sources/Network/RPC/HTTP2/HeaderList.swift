@@ -1,4 +1,4 @@
-internal import CNGHTTP2
+import CNGHTTP2
 
 /// The fields of outgoing headers or trailers.
 struct HeaderList {

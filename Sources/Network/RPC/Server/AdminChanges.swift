@@ -1,4 +1,4 @@
-internal import Access
+import Access
 package import Log
 package import WireMessages
 

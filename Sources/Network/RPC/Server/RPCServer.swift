@@ -1,5 +1,5 @@
 public import Log
-internal import Model
+import Model
 public import Sockets
 
 /// Why a server cannot be started.

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// The memory budget for all buffered requests of one server.
 ///

@@ -1,7 +1,7 @@
-internal import Access
-internal import CNGHTTP2
-internal import Sockets
-internal import WireMessages
+import Access
+import CNGHTTP2
+import Sockets
+import WireMessages
 
 /// The server side of one gRPC call, confined to the connection's event loop.
 ///
@@ -129,7 +129,9 @@ final class ServerCall: HTTP2Stream {
         hasCheckedCaller = true
         guard !rules.admits(context.caller, to: path) else { return }
         let box = OnLoop(self, on: loop)
-        let (rules, caller, path) = (rules, context.caller, path)
+        let rules = rules
+        let caller = context.caller
+        let path = path
         Task(executorPreference: loop) {
             do {
                 try await rules.admit(caller, to: path)
@@ -295,7 +297,9 @@ final class ServerCall: HTTP2Stream {
     /// Runs the handler in a task that prefers this loop, which avoids waking another thread.
     private func run(_ respond: @escaping @Sendable (ServerContext) async throws -> WireParts?) {
         let box = OnLoop(self, on: loop)
-        let (rules, context, path) = (rules, context, path)
+        let rules = rules
+        let context = context
+        let path = path
         rules.register.began()
         task = Task(executorPreference: loop) {
             do {
@@ -396,6 +400,9 @@ final class ServerCall: HTTP2Stream {
         inbox?.finish(error)
         outbox?.end(error)
         // Break the reference cycles.
-        (inbox, outbox, task, connection) = (nil, nil, nil, nil)
+        inbox = nil
+        outbox = nil
+        task = nil
+        connection = nil
     }
 }

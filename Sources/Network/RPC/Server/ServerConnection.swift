@@ -1,6 +1,6 @@
-internal import Access
-internal import Sockets
-internal import Synchronization
+import Access
+import Sockets
+import Synchronization
 
 /// An accepted gRPC connection, confined to its event loop.
 final class ServerConnection: HTTP2Connection {

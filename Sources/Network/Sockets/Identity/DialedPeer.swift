@@ -88,7 +88,10 @@ package final class DialedPeer {
     package var isQuiet: Bool { quietTicks >= DialedPeer.quietLimit }
 
     /// Records that the server has sent something.
-    package func noteInput() { (quietTicks, hasInputSinceLookup) = (0, true) }
+    package func noteInput() {
+        quietTicks = 0
+        hasInputSinceLookup = true
+    }
 
     /// Records that a request begins or progresses, so that earlier silence does not count.
     package func noteOutput() { quietTicks = 0 }
@@ -118,7 +121,8 @@ package final class DialedPeer {
         ticksUntilLookup -= 1
         ticksUntilReport -= 1
         if ticksUntilLookup <= 0, isWaiting && isQuiet || !isConfirmed && hasInputSinceLookup {
-            (ticksUntilLookup, hasInputSinceLookup) = (DialedPeer.lookupTicks, false)
+            ticksUntilLookup = DialedPeer.lookupTicks
+            hasInputSinceLookup = false
             resolver.lookUp(host)
         }
         guard ticksUntilReport <= 0, hasMoved || isWaiting && isQuiet && hasNewAddress else {

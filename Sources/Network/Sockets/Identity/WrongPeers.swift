@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// The addresses at which the wrong server has answered lately, so that redialing them backs off.
 package final class WrongPeers: Sendable {

@@ -1,6 +1,6 @@
-internal import COpenSSL
-internal import CPosix
-internal import Glibc
+import COpenSSL
+import CPosix
+import Glibc
 
 /// A certificate's name and validity period, for status reports.
 public struct CertificateSummary: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import COpenSSL
-internal import Glibc
+import COpenSSL
+import Glibc
 
 /// Issues P-256 certificates that are valid for both server and client authentication.
 public struct CertificateAuthority {

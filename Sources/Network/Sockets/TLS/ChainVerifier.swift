@@ -1,4 +1,4 @@
-internal import COpenSSL
+import COpenSSL
 
 /// A reason for which a peer would reject a certificate chain.
 package struct ChainFlaw: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Bytes
+import Bytes
 
 extension Loop {
     /// Connects to a host, performs a TLS handshake if the policy of `tls` requires one, and calls

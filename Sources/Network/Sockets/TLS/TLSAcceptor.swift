@@ -1,5 +1,5 @@
-internal import Bytes
-internal import Glibc
+import Bytes
+import Glibc
 
 /// How a listener secures its connections.
 public struct TLSAcceptor: Sendable {

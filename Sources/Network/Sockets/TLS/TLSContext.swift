@@ -1,4 +1,4 @@
-internal import COpenSSL
+import COpenSSL
 
 /// Validated certificates, trusted CAs and protocol settings, shared by any number of connections.
 ///

@@ -1,4 +1,4 @@
-internal import COpenSSL
+import COpenSSL
 
 /// Fills in an `SSL_CTX` while ``TLSContext`` is initialized, before another thread can see it.
 @safe struct TLSContextBuilder {

@@ -1,4 +1,4 @@
-internal import Synchronization
+import Synchronization
 
 /// The TLS policy of one listener, or of one kind of outgoing connection.
 ///
@@ -89,7 +89,8 @@ public final class TLSEndpoint: Sendable {
     /// Replaces the policy.
     public func apply(_ policy: Policy) {
         let loops = state.withLock { state in
-            (state.policy, state.load) = (policy, nil)
+            state.policy = policy
+            state.load = nil
             return state.loops.values.map(\.loop)
         }
         for loop in loops {

@@ -1,4 +1,4 @@
-internal import COpenSSL
+import COpenSSL
 
 /// Why certificates, keys or TLS settings cannot be used.
 public struct TLSError: Error, Sendable, Equatable, CustomStringConvertible {

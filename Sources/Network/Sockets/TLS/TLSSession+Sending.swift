@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CPosix
-internal import Glibc
+import Bytes
+import CPosix
+import Glibc
 
 /// State shared by the TLS connections of one event loop, so that idle connections hold no buffers.
 struct TLSScratch {

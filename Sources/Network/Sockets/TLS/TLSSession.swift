@@ -1,6 +1,6 @@
-internal import Bytes
-internal import COpenSSL
-internal import Glibc
+import Bytes
+import COpenSSL
+import Glibc
 
 /// Encrypts and decrypts the traffic of one connection.
 ///

@@ -30,7 +30,8 @@ public struct TLSStatus: Sendable {
     /// The state of these endpoints.
     public init(of endpoints: [TLSEndpoint] = TLSEndpoint.cluster) {
         var entries: [Entry] = []
-        var (acceptsPlaintext, dialsTLS) = (false, false)
+        var acceptsPlaintext = false
+        var dialsTLS = false
         for endpoint in endpoints {
             let policy = endpoint.policy
             guard let context = policy.context else { continue }

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 package import WireMessages
 
@@ -65,36 +65,56 @@ extension Directive {
 
     package var message: VolumeServerPb_Directive {
         var message = VolumeServerPb_Directive()
-        (message.volumeID, message.openID, message.epoch) = (volume, openID, epoch)
+        message.volumeID = volume
+        message.openID = openID
+        message.epoch = epoch
         let code: Code
         var sources: [ReplicaPeer] = []
         switch action {
-        case .fence(let resetsChanges): (code, message.resetsChanges) = (.fence, resetsChanges)
-        case .storeEpoch: (code, message.storesEpoch) = (.fence, true)
+        case .fence(let resetsChanges):
+            code = .fence
+            message.resetsChanges = resetsChanges
+        case .storeEpoch:
+            code = .fence
+            message.storesEpoch = true
         case .activate(let activation):
-            (code, message.urls) = (.activate, activation.peers)
+            code = .activate
+            message.urls = activation.peers
             message.mode = UInt32(activation.mode.rawValue)
             message.currentMicros = activation.currentFor.micros
             message.goal = UInt32(activation.goal?.stored ?? 0)
             if let wanted = activation.replication { message.replication = UInt32(wanted.stored) }
         case .standBy(let standby):
-            (code, message.urls) = (.standBy, standby.witnesses)
-            (message.isMember, message.reason) = (standby.isMember, standby.reason)
+            code = .standBy
+            message.urls = standby.witnesses
+            message.isMember = standby.isMember
+            message.reason = standby.reason
         case .reconcile(let reconciliation):
-            (code, sources) = (.reconcile, reconciliation.sources)
+            code = .reconcile
+            sources = reconciliation.sources
             message.rule = UInt32(reconciliation.rule.rawValue)
             message.savesDisplaced = reconciliation.savesDisplaced
         case .prepare: code = .prepare
         case .heal(let peers, let readsAll):
-            (code, sources, message.readsAll) = (.heal, peers, readsAll)
+            code = .heal
+            sources = peers
+            message.readsAll = readsAll
         case .compare(let peers, let onlyUnhealed):
-            (code, sources, message.onlyUnhealed) = (.compare, peers, onlyUnhealed)
+            code = .compare
+            sources = peers
+            message.onlyUnhealed = onlyUnhealed
         case .remove: code = .remove
-        case .audit(let peers): (code, sources) = (.audit, peers)
+        case .audit(let peers):
+            code = .audit
+            sources = peers
         case .rebase(let rebase):
-            (code, sources) = (.rebase, rebase.tableSources)
-            (message.base, message.acceptsLoss) = (rebase.target?.bytes ?? [], rebase.acceptsLoss)
-        case .moveToDirectory(let id): (code, message.directory) = (.moveToDirectory, id.bits)
+            code = .rebase
+            sources = rebase.tableSources
+            message.base = rebase.target?.bytes ?? []
+            message.acceptsLoss = rebase.acceptsLoss
+        case .moveToDirectory(let id):
+            code = .moveToDirectory
+            message.directory = id.bits
         }
         message.action = code.rawValue
         message.sources = sources.map { source in
@@ -114,11 +134,18 @@ extension VolumeServerPb_DirectiveResult {
         self.index = UInt32(clamping: index)
         switch result {
         case .failure(let failure):
-            (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+            errorKind = UInt32(failure.kind.rawValue)
+            error = failure.description
         case .success(let reply):
-            (status, currentMicros) = (reply.status.message, reply.currentFor.micros)
-            if let digest = reply.digest { (digestSum, digestFiles) = (digest.sum, digest.files) }
-            (files, displaced, unresolved) = (reply.files, reply.displaced, reply.unresolved)
+            status = reply.status.message
+            currentMicros = reply.currentFor.micros
+            if let digest = reply.digest {
+                digestSum = digest.sum
+                digestFiles = digest.files
+            }
+            files = reply.files
+            displaced = reply.displaced
+            unresolved = reply.unresolved
         }
     }
 
@@ -128,7 +155,9 @@ extension VolumeServerPb_DirectiveResult {
         }
         var reply = DirectiveReply(status: ReplicaStatus(status))
         if hasDigestSum { reply.digest = ReplicaDigest(sum: digestSum, files: digestFiles) }
-        (reply.files, reply.displaced, reply.unresolved) = (files, displaced, unresolved)
+        reply.files = files
+        reply.displaced = displaced
+        reply.unresolved = unresolved
         reply.currentFor = .microseconds(currentMicros)
         return .success(reply)
     }

@@ -16,8 +16,10 @@ extension MasterPb_Heartbeat {
             directoryProblems = newValue.texts
             problems = newValue.map { problem in
                 .with {
-                    ($0.kind, $0.directory) = (problem.kind.rawValue, problem.directory)
-                    ($0.text, $0.volumeIds) = (problem.text, problem.volumes)
+                    $0.kind = problem.kind.rawValue
+                    $0.directory = problem.directory
+                    $0.text = problem.text
+                    $0.volumeIds = problem.volumes
                 }
             }
         }

@@ -1,8 +1,8 @@
-internal import Model
-internal import RPC
+import Model
+import RPC
 package import ReplicaControl
-internal import Synchronization
-internal import WireMessages
+import Synchronization
+import WireMessages
 
 extension RemoteVolumeServer {
     /// The interval of the keepalive messages that a server sends while it executes directives.

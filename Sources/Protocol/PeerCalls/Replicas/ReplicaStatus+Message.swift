@@ -22,13 +22,15 @@ extension ReplicaStatus {
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
-            (base, localSize) = (Encoding(bytes: message.base), message.localSize)
+            base = Encoding(bytes: message.base)
+            localSize = message.localSize
             objectFault = ObjectFault(code: message.objectFault, message.objectError)
         }
-        (scrubbedAt, isScrubOverdue) = (message.scrubbedAt, message.scrubOverdue)
-        (wasActive, storedEpoch, movedFrom) = (
-            message.wasActive, message.storedEpoch, message.movedFrom
-        )
+        scrubbedAt = message.scrubbedAt
+        isScrubOverdue = message.scrubOverdue
+        wasActive = message.wasActive
+        storedEpoch = message.storedEpoch
+        movedFrom = message.movedFrom
     }
 
     package var message: VolumeServerPb_ReplicaStatus {
@@ -52,10 +54,15 @@ extension ReplicaStatus {
             $0.hasUsedEpochs_p = hasUsedEpochs
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
-            ($0.firstWrite, $0.formerSize) = (history.firstWrite, history.formerSize)
-            if let base { ($0.base, $0.localSize) = (base.bytes, localSize) }
+            $0.firstWrite = history.firstWrite
+            $0.formerSize = history.formerSize
+            if let base {
+                $0.base = base.bytes
+                $0.localSize = localSize
+            }
             if let objectFault {
-                ($0.objectFault, $0.objectError) = (objectFault.code, objectFault.description)
+                $0.objectFault = objectFault.code
+                $0.objectError = objectFault.description
             }
         }
     }
@@ -71,7 +78,8 @@ extension MasterPb_Heartbeat {
                 ProtocolLevel(message: protocolLevel) ?? .current)
         }
         set {
-            (takesDirectives, storesShards) = (newValue >= .directives, newValue >= .shards)
+            takesDirectives = newValue >= .directives
+            storesShards = newValue >= .shards
             protocolLevel = UInt32(newValue.rawValue)
         }
     }

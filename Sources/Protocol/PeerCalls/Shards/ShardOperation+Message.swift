@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 package import WireMessages
 
@@ -26,9 +26,8 @@ extension ShardOperation {
             throw StepError(.refused, "volume \(id.volume): the collection name is invalid")
         }
         let volume = VolumeName(collection: message.collection, id: id.volume)
-        let (encoding, sources) = (
-            Encoding(bytes: message.encoding), try locations(message.sources)
-        )
+        let encoding = Encoding(bytes: message.encoding)
+        let sources = try locations(message.sources)
         switch try known(Code(rawValue: message.action), "action") {
         case .write:
             self = .write(
@@ -62,27 +61,39 @@ extension ShardOperation {
         switch self {
         case .write(let write):
             name(write.volume, write.encoding.id)
-            (code, message.targets) = (.write, write.targets.map(\.message))
-            (message.diskType, message.encoding) = (write.diskType, write.encoding.bytes)
+            code = .write
+            message.targets = write.targets.map(\.message)
+            message.diskType = write.diskType
+            message.encoding = write.encoding.bytes
             switch write.source {
             case .replica(let openID): message.openID = openID
             case .shards(let sources): message.sources = sources.map(\.message)
             }
-        case .verify(let id): (code, message.id) = (.verify, id.message)
+        case .verify(let id):
+            code = .verify
+            message.id = id.message
         case .remove(let id, let nonce):
-            (code, message.id, message.token) = (.remove, id.message, nonce)
+            code = .remove
+            message.id = id.message
+            message.token = nonce
         case .extract(let extraction):
             name(extraction.volume, extraction.encoding.id)
-            (code, message.acceptsLoss) = (.extract, extraction.acceptsLoss)
-            (message.diskType, message.encoding) = (extraction.diskType, extraction.encoding.bytes)
+            code = .extract
+            message.acceptsLoss = extraction.acceptsLoss
+            message.diskType = extraction.diskType
+            message.encoding = extraction.encoding.bytes
             message.sources = extraction.sources.map(\.message)
         case .freeze(let volume, let encoding):
             name(volume, encoding)
             code = .freeze
-        case .locate(let id): (code, message.id) = (.locate, id.message)
+        case .locate(let id):
+            code = .locate
+            message.id = id.message
         case .findObjects(let id, let encoding, let openID):
             name(VolumeName(collection: "", id: id), encoding.id)
-            (code, message.encoding, message.openID) = (.findObjects, encoding.bytes, openID)
+            code = .findObjects
+            message.encoding = encoding.bytes
+            message.openID = openID
         }
         message.action = code.rawValue
         return message
@@ -95,10 +106,13 @@ extension VolumeServerPb_ShardProgress {
         self.init()
         switch result {
         case .failure(let failure):
-            (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+            errorKind = UInt32(failure.kind.rawValue)
+            error = failure.description
         case .success(let reply):
-            (isDone, lostFiles) = (true, reply.lostFiles)
-            (encoding, shards) = (reply.encoding?.bytes ?? [], reply.shards.map(\.message))
+            isDone = true
+            lostFiles = reply.lostFiles
+            encoding = reply.encoding?.bytes ?? []
+            shards = reply.shards.map(\.message)
         }
     }
 
@@ -109,7 +123,8 @@ extension VolumeServerPb_ShardProgress {
         }
         guard isDone else { return nil }
         var reply = ShardReply()
-        (reply.encoding, reply.lostFiles) = (Encoding(bytes: encoding), lostFiles)
+        reply.encoding = Encoding(bytes: encoding)
+        reply.lostFiles = lostFiles
         reply.shards = shards.compactMap { ShardStatus($0) }
         return .success(reply)
     }

@@ -12,7 +12,9 @@ extension ShardID {
 
     package var message: VolumeServerPb_ShardID {
         .with {
-            ($0.volumeID, $0.encodingID, $0.number) = (volume, encoding, UInt32(clamping: number))
+            $0.volumeID = volume
+            $0.encodingID = encoding
+            $0.number = UInt32(clamping: number)
         }
     }
 }
@@ -21,19 +23,28 @@ extension ShardStatus {
     package init?(_ message: VolumeServerPb_ShardStatus) {
         guard let id = ShardID(message.id) else { return nil }
         self.init(id)
-        (collection, diskID) = (message.collection, message.diskID)
+        collection = message.collection
+        diskID = message.diskID
         ratio = ShardRatio(data: Int(message.dataShards), parity: Int(message.parityShards))
-        (size, checksum, nonce) = (message.size, message.checksum, message.token)
-        (isDamaged, isScrubOverdue) = (message.isDamaged, message.scrubOverdue)
+        size = message.size
+        checksum = message.checksum
+        nonce = message.token
+        isDamaged = message.isDamaged
+        isScrubOverdue = message.scrubOverdue
     }
 
     package var message: VolumeServerPb_ShardStatus {
         .with {
-            ($0.id, $0.collection, $0.diskID) = (id.message, collection, diskID)
+            $0.id = id.message
+            $0.collection = collection
+            $0.diskID = diskID
             $0.dataShards = UInt32(ratio?.data ?? 0)
             $0.parityShards = UInt32(ratio?.parity ?? 0)
-            ($0.size, $0.checksum, $0.token) = (size, checksum, nonce)
-            ($0.isDamaged, $0.scrubOverdue) = (isDamaged, isScrubOverdue)
+            $0.size = size
+            $0.checksum = checksum
+            $0.token = nonce
+            $0.isDamaged = isDamaged
+            $0.scrubOverdue = isScrubOverdue
         }
     }
 }
@@ -47,7 +58,10 @@ extension ShardLocation {
     }
 
     var message: VolumeServerPb_ShardLocation {
-        .with { ($0.number, $0.address) = (UInt32(clamping: number), server.long) }
+        .with {
+            $0.number = UInt32(clamping: number)
+            $0.address = server.long
+        }
     }
 }
 

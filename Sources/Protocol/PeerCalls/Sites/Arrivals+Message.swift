@@ -1,5 +1,5 @@
 package import Model
-internal import RPC
+import RPC
 package import ReplicaControl
 package import WireMessages
 

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 package import ReplicaControl
 package import WireMessages
 
@@ -23,19 +23,24 @@ extension StepError {
 extension VolumeServerPb_ChangeCursor {
     package init(_ cursor: ChangeCursor) {
         self.init()
-        (log, sequence) = (cursor.log, cursor.sequence)
+        log = cursor.log
+        sequence = cursor.sequence
     }
 
     init<Entry>(_ page: ChangePage<Entry>) {
         self.init(page.cursor)
-        (removed, isCut) = (page.removed, page.hasMore)
+        removed = page.removed
+        isCut = page.hasMore
     }
 
     package var decoded: ChangeCursor { ChangeCursor(log: log, sequence: sequence) }
 
     func page<Entry>(of entries: [Entry]) -> ChangePage<Entry> {
         var page = ChangePage<Entry>()
-        (page.cursor, page.entries, page.removed, page.hasMore) = (decoded, entries, removed, isCut)
+        page.cursor = decoded
+        page.entries = entries
+        page.removed = removed
+        page.hasMore = isCut
         return page
     }
 }
@@ -43,18 +48,25 @@ extension VolumeServerPb_ChangeCursor {
 extension VolumeServerPb_ListChangesResponse {
     package init(_ changes: ServerChanges) {
         self.init()
-        (site, cursor) = (changes.site.words, .init(changes.replicas))
+        site = changes.site.words
+        cursor = .init(changes.replicas)
         replicas = changes.replicas.entries.map { entry in
             var message = Replica()
-            (message.volumeID, message.directory) = (entry.volume, entry.directory.bits)
-            (message.openID, message.epoch) = (entry.openID, entry.epoch)
+            message.volumeID = entry.volume
+            message.directory = entry.directory.bits
+            message.openID = entry.openID
+            message.epoch = entry.epoch
             message.phase = UInt32(entry.phase.rawValue)
-            (message.isCurrent, message.isBusy) = (entry.isCurrent, entry.isBusy)
-            (message.expires, message.damagedFiles) = (entry.hasTTL, entry.damagedFiles)
+            message.isCurrent = entry.isCurrent
+            message.isBusy = entry.isBusy
+            message.expires = entry.hasTTL
+            message.damagedFiles = entry.damagedFiles
             if let digest = entry.digest {
-                (message.sum, message.files) = (digest.sum, digest.files)
+                message.sum = digest.sum
+                message.files = digest.files
             }
-            (message.file, message.offset) = (entry.end.file, entry.end.offset)
+            message.file = entry.end.file
+            message.offset = entry.end.offset
             message.liveBytes = entry.liveBytes
             if let key = entry.maxKey { message.maxKey = key }
             message.isMarkedReadOnly = entry.isMarkedReadOnly
@@ -69,11 +81,12 @@ extension VolumeServerPb_ListChangesResponse {
             var entry = ReplicaEntry(
                 volume: message.volumeID, directory: DirectoryID(bits: message.directory),
                 openID: message.openID)
-            (entry.epoch, entry.phase) = (
-                message.epoch, ReplicaPhase(message: message.phase) ?? .inactive
-            )
-            (entry.isCurrent, entry.isBusy) = (message.isCurrent, message.isBusy)
-            (entry.hasTTL, entry.damagedFiles) = (message.expires, message.damagedFiles)
+            entry.epoch = message.epoch
+            entry.phase = ReplicaPhase(message: message.phase) ?? .inactive
+            entry.isCurrent = message.isCurrent
+            entry.isBusy = message.isBusy
+            entry.hasTTL = message.expires
+            entry.damagedFiles = message.damagedFiles
             if message.hasSum {
                 entry.digest = ReplicaDigest(sum: message.sum, files: message.files)
             }
@@ -95,8 +108,11 @@ extension VolumeServerPb_ListChangesResponse {
 extension VolumeServerPb_CopyFilesRequest {
     package init(_ request: CopyRequest) {
         self.init()
-        (volumeID, openID, generation) = (request.volume, request.openID, request.generation)
-        (transfer, offset) = (request.transfer, request.offset)
+        volumeID = request.volume
+        openID = request.openID
+        generation = request.generation
+        transfer = request.transfer
+        offset = request.offset
         pieces = request.files.map { .init($0.piece) }
         expected = request.files.map(\.expected)
     }
@@ -112,7 +128,8 @@ extension VolumeServerPb_CopyFilesRequest {
         }
         var request = CopyRequest(
             volume: volumeID, openID: openID, generation: generation, files: files)
-        (request.transfer, request.offset) = (transfer, offset)
+        request.transfer = transfer
+        request.offset = offset
         return request
     }
 }
@@ -120,7 +137,8 @@ extension VolumeServerPb_CopyFilesRequest {
 extension VolumeServerPb_CopyFilesResponse {
     package init(_ failure: StepError) {
         self.init()
-        (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+        errorKind = UInt32(failure.kind.rawValue)
+        error = failure.description
     }
 
     package init(_ results: [CopyRequest.Outcome]) {

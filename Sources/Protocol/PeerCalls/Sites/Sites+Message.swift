@@ -1,25 +1,30 @@
-internal import Model
+import Model
 package import ReplicaControl
 package import WireMessages
 
 extension MasterPb_MirrorFindings {
     init(_ findings: MirrorFindings) {
         self.init()
-        (pendingVolumes, pendingCount) = (findings.pendingVolumes, findings.pendingCount)
+        pendingVolumes = findings.pendingVolumes
+        pendingCount = findings.pendingCount
         pendingBytes = findings.pendingBytes
         bytesPerSecond = findings.bytesPerSecond
         deletedVolumes = findings.deletedVolumes
         deletedCount = findings.deletedCount
         deletedCollections = findings.deletedCollections
-        (disputedVolumes, disputedFiles) = (findings.disputedVolumes, findings.disputedFiles)
-        (damagedVolumes, damagedFiles) = (findings.damagedVolumes, findings.damagedFiles)
-        (kinds, texts) = (findings.problems.map(\.kind.rawValue), findings.problems.map(\.text))
+        disputedVolumes = findings.disputedVolumes
+        disputedFiles = findings.disputedFiles
+        damagedVolumes = findings.damagedVolumes
+        damagedFiles = findings.damagedFiles
+        kinds = findings.problems.map(\.kind.rawValue)
+        texts = findings.problems.map(\.text)
     }
 
     var decoded: MirrorFindings {
         func cut(_ ids: [VolumeID]) -> [VolumeID] { Array(ids.prefix(MirrorFindings.volumeLimit)) }
         var findings = MirrorFindings()
-        (findings.pendingVolumes, findings.pendingCount) = (cut(pendingVolumes), pendingCount)
+        findings.pendingVolumes = cut(pendingVolumes)
+        findings.pendingCount = pendingCount
         findings.pendingBytes = pendingBytes
         findings.bytesPerSecond = bytesPerSecond
         findings.deletedVolumes = cut(deletedVolumes)
@@ -28,8 +33,10 @@ extension MasterPb_MirrorFindings {
         findings.deletedCollections = deletedCollections.prefix(MirrorFindings.problemLimit).map {
             String(decoding: $0.utf8.prefix(255), as: UTF8.self)
         }
-        (findings.disputedVolumes, findings.disputedFiles) = (cut(disputedVolumes), disputedFiles)
-        (findings.damagedVolumes, findings.damagedFiles) = (cut(damagedVolumes), damagedFiles)
+        findings.disputedVolumes = cut(disputedVolumes)
+        findings.disputedFiles = disputedFiles
+        findings.damagedVolumes = cut(damagedVolumes)
+        findings.damagedFiles = damagedFiles
         findings.problems = zip(kinds, texts).prefix(MirrorFindings.problemLimit).map {
             MirrorFindings.Problem(.init(rawValue: $0) ?? .unavailable, String($1.prefix(2000)))
         }
@@ -77,9 +84,11 @@ extension SiteNote {
 extension MasterPb_CatalogEntry {
     init(_ entry: CatalogEntry) {
         self.init()
-        (volumeID, collection) = (entry.volume, entry.collection)
+        volumeID = entry.volume
+        collection = entry.collection
         ttl = UInt32(entry.ttl.count) << 8 | UInt32(entry.ttl.unit.rawValue)
-        (condition, members) = (UInt32(entry.condition.rawValue), entry.members.map(\.bits))
+        condition = UInt32(entry.condition.rawValue)
+        members = entry.members.map(\.bits)
     }
 
     var decoded: CatalogEntry {
@@ -97,17 +106,26 @@ extension MasterPb_DescribeSiteRequest {
         self.init()
         if let place { cursor = .init(place) }
         guard let report else { return }
-        (process, pair, fence) = (report.process, report.pair, report.fence)
-        if let time = report.syncedAt { (term, syncedAt) = (time.term, time.time.micros) }
-        (maxVolumeID, maxFileKey) = (report.partnerIDs.volume, report.partnerIDs.key)
-        (findings, lacksOldFiles) = (.init(report.findings), report.lacksOldFiles)
+        process = report.process
+        pair = report.pair
+        fence = report.fence
+        if let time = report.syncedAt {
+            term = time.term
+            syncedAt = time.time.micros
+        }
+        maxVolumeID = report.partnerIDs.volume
+        maxFileKey = report.partnerIDs.key
+        findings = .init(report.findings)
+        lacksOldFiles = report.lacksOldFiles
         if let profile = report.partner { partner = .init(profile) }
     }
 
     package var report: MirrorReport? {
         guard process != 0 else { return nil }
         var report = MirrorReport(process: process)
-        (report.pair, report.fence, report.findings) = (pair, fence, findings.decoded)
+        report.pair = pair
+        report.fence = fence
+        report.findings = findings.decoded
         if hasSyncedAt { report.syncedAt = LeaderTime(term: term, time: .microseconds(syncedAt)) }
         report.partnerIDs = UsedIDs(volume: maxVolumeID, key: maxFileKey)
         report.lacksOldFiles = lacksOldFiles
@@ -119,7 +137,8 @@ extension MasterPb_DescribeSiteRequest {
 extension MasterPb_DescribeSiteResponse {
     package init(_ overview: SiteOverview) {
         self.init()
-        (site, maxLagSeconds) = (overview.state.words, overview.status.maxLagSeconds)
+        site = overview.state.words
+        maxLagSeconds = overview.status.maxLagSeconds
         findings = .init(overview.status.findings)
         isPlanned = overview.status.isPlanned
         if let own = overview.profile { profile = .init(own) }
@@ -131,22 +150,27 @@ extension MasterPb_DescribeSiteResponse {
         if let age = overview.status.lag { lag = age.micros }
         if let age = overview.baselineAge { baselineAge = age.micros }
         if let age = overview.promotionAge { promotionAge = age.micros }
-        (term, now) = (overview.now.term, overview.now.time.micros)
-        (maxVolumeID, maxFileKey) = (overview.ids.volume, overview.ids.key)
-        (servers, isWarmingUp) = (overview.servers.map(\.long), overview.isWarmingUp)
+        term = overview.now.term
+        now = overview.now.time.micros
+        maxVolumeID = overview.ids.volume
+        maxFileKey = overview.ids.key
+        servers = overview.servers.map(\.long)
+        isWarmingUp = overview.isWarmingUp
         unixSeconds = overview.unixSeconds
-        (unconvertedShards, blocker) = (overview.hasUnconvertedShards, overview.blocker)
+        unconvertedShards = overview.hasUnconvertedShards
+        blocker = overview.blocker
         defaultReplication = UInt32(overview.defaultReplication.stored)
-        (process, fence) = (overview.process, overview.fence)
-        (cursor, rows) = (.init(overview.rows), overview.rows.entries.map { .init($0) })
+        process = overview.process
+        fence = overview.fence
+        cursor = .init(overview.rows)
+        rows = overview.rows.entries.map { .init($0) }
     }
 
     package func decoded() throws(StepError) -> SiteOverview {
         var overview = SiteOverview()
         overview.status.state = try StepError.known(SiteState(words: site), "role")
-        (overview.status.maxLagSeconds, overview.status.findings) = (
-            maxLagSeconds, findings.decoded
-        )
+        overview.status.maxLagSeconds = maxLagSeconds
+        overview.status.findings = findings.decoded
         if hasLag { overview.status.lag = .microseconds(lag) }
         if hasBaselineAge { overview.baselineAge = .microseconds(baselineAge) }
         if hasPromotionAge { overview.promotionAge = .microseconds(promotionAge) }
@@ -162,9 +186,11 @@ extension MasterPb_DescribeSiteResponse {
         overview.unreadableVolumes = unreadableVolumes
         overview.keyAtPromotion = hasKeyAtPromotion ? keyAtPromotion : nil
         overview.unixSeconds = unixSeconds
-        (overview.hasUnconvertedShards, overview.blocker) = (unconvertedShards, blocker)
+        overview.hasUnconvertedShards = unconvertedShards
+        overview.blocker = blocker
         overview.defaultReplication = ReplicaPlacement(stored: UInt8(clamping: defaultReplication))
-        (overview.process, overview.fence) = (process, fence)
+        overview.process = process
+        overview.fence = fence
         overview.rows = cursor.page(of: rows.map(\.decoded))
         return overview
     }
@@ -174,21 +200,37 @@ extension MasterPb_ChangeSiteRequest {
     package init(_ request: SiteRequest) {
         self.init()
         expected = request.expected.words
-        (maxVolumeID, maxFileKey) = (request.partnerIDs.volume, request.partnerIDs.key)
+        maxVolumeID = request.partnerIDs.volume
+        maxFileKey = request.partnerIDs.key
         if let profile = request.partner { partner = .init(profile) }
         if let key = request.largestKey { largestKey = key }
         switch request.change {
         case .join(let state, let limit, let isSeeded):
-            (kind, site, number, flag) = ("join", state.words, limit, isSeeded)
-        case .setMaxLag(let limit): (kind, number) = ("setMaxLag", limit)
+            kind = "join"
+            site = state.words
+            number = limit
+            flag = isSeeded
+        case .setMaxLag(let limit):
+            kind = "setMaxLag"
+            number = limit
         case .yield(let generation, let isPlanned):
-            (kind, number, flag) = ("yield", generation, isPlanned)
-        case .follow(let isResolved): (kind, flag) = ("follow", isResolved)
+            kind = "yield"
+            number = generation
+            flag = isPlanned
+        case .follow(let isResolved):
+            kind = "follow"
+            flag = isResolved
         case .promote(let generation, let isPlanned):
-            (kind, number, flag) = ("promote", generation, isPlanned)
+            kind = "promote"
+            number = generation
+            flag = isPlanned
         case .detach: kind = "detach"
-        case .createVolume(let entry): (kind, volume) = ("createVolume", .init(entry))
-        case .deleteVolume(let id): (kind, number) = ("deleteVolume", UInt64(id))
+        case .createVolume(let entry):
+            kind = "createVolume"
+            volume = .init(entry)
+        case .deleteVolume(let id):
+            kind = "deleteVolume"
+            number = UInt64(id)
         case .forgetVolume(let id):
             kind = "forgetVolume"
             number = UInt64(id)
@@ -222,7 +264,8 @@ extension MasterPb_ChangeSiteRequest {
 extension MasterPb_ChangeSiteResponse {
     package init(_ failure: StepError) {
         self.init()
-        (errorKind, error) = (UInt32(failure.kind.rawValue), failure.description)
+        errorKind = UInt32(failure.kind.rawValue)
+        error = failure.description
     }
 
     package var failure: StepError? {

@@ -15,7 +15,9 @@ package struct RuleReport: Sendable {
         package var obstacle: String?
 
         package init(name: String, bytes: UInt64, overQuota: Bool) {
-            (self.name, self.bytes, self.overQuota) = (name, bytes, overQuota)
+            self.name = name
+            self.bytes = bytes
+            self.overQuota = overQuota
         }
     }
 
@@ -26,7 +28,8 @@ package struct RuleReport: Sendable {
         package let lostFields: String
 
         package init(pattern: String, lostFields: String) {
-            (self.pattern, self.lostFields) = (pattern, lostFields)
+            self.pattern = pattern
+            self.lostFields = lostFields
         }
     }
 
@@ -41,7 +44,8 @@ package struct RuleReport: Sendable {
     package private(set) var unknownKeys: [String] = []
 
     package init(_ rule: CollectionRule, collections: [Collection]? = nil) {
-        (self.rule, self.collections) = (rule, collections)
+        self.rule = rule
+        self.collections = collections
     }
 
     /// Writes the fields of the report's JSON object.

@@ -1,4 +1,4 @@
-internal import Model
+import Model
 
 /// The number of volumes whose replication setting asks for a certain number of copies, or that
 /// are erasure-coded with a certain ratio.
@@ -12,7 +12,9 @@ package struct CopyCount: Sendable, Decodable {
 
     package init(copies: Int, volumes: Int, ratio: String? = nil, isTiered: Bool? = nil) {
         self.isTiered = isTiered
-        (self.copies, self.volumes, self.ratio) = (copies, volumes, ratio)
+        self.copies = copies
+        self.volumes = volumes
+        self.ratio = ratio
     }
 
     private var copiesText: String {

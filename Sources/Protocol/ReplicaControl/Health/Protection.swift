@@ -15,8 +15,10 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         package let servers, hosts, racks, dataCenters: Int
 
         init(_ count: (FailureUnit) -> Int) {
-            (servers, hosts) = (count(.server), count(.host))
-            (racks, dataCenters) = (count(.rack), count(.dataCenter))
+            servers = count(.server)
+            hosts = count(.host)
+            racks = count(.rack)
+            dataCenters = count(.dataCenter)
         }
 
         package subscript(unit: FailureUnit) -> Int {
@@ -70,7 +72,8 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
             }
         }
         let reads = losses(keeping: needed)
-        (self.reads, changes) = (reads, quorum.map(losses) ?? reads)
+        self.reads = reads
+        changes = quorum.map(losses) ?? reads
     }
 
     /// Creates the protection of data that needs both parts.
@@ -153,6 +156,7 @@ extension Protection: Decodable {
         // Earlier releases report only one set of numbers.
         let changes = try decoder.container(keyedBy: Key.self).decodeIfPresent(
             Losses.self, forKey: .withChanges)
-        (self.reads, self.changes) = (reads, changes ?? reads)
+        self.reads = reads
+        self.changes = changes ?? reads
     }
 }

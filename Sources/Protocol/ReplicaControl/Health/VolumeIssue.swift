@@ -114,7 +114,9 @@ package struct VolumeIssue: Sendable, Hashable {
     package var count: UInt64
 
     package init(kind: Kind, directory: DirectoryID? = nil, count: UInt64 = 0) {
-        (self.kind, self.directory, self.count) = (kind, directory, count)
+        self.kind = kind
+        self.directory = directory
+        self.count = count
     }
 }
 

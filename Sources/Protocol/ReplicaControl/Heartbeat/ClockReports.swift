@@ -12,7 +12,9 @@ package struct StatedTime: Sendable, Hashable {
     /// Returns `nil` if `wall` is no time, as from a peer that states none.
     package init?(wall: Int64, trusted: Int64, bootID: UInt64) {
         guard wall > 0, wall < Self.limit else { return nil }
-        (self.wall, self.trusted, self.bootID) = (wall, min(max(trusted, 0), wall), bootID)
+        self.wall = wall
+        self.trusted = min(max(trusted, 0), wall)
+        self.bootID = bootID
     }
 }
 

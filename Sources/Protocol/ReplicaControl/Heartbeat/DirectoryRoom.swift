@@ -23,13 +23,15 @@ package struct DirectoryRoom: Sendable, Hashable {
     package init(fileSystem: UInt32, freeBytes: UInt64, _ space: SpaceReport, isOpen: Bool) {
         self.init(
             fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen)
-        (isNearlyFull, lendsReserve, reserve) = (space.isNearlyFull, space.free > 0, space.reserve)
+        isNearlyFull = space.isNearlyFull
+        lendsReserve = space.free > 0
+        reserve = space.reserve
     }
 
     package init(fileSystem: UInt32, freeBytes: UInt64, usableBytes: UInt64, isOpen: Bool) {
-        (self.fileSystem, self.isOpen) = (fileSystem, isOpen)
-        (self.freeBytes, self.usableBytes) = (
-            min(freeBytes, Self.limit), min(usableBytes, Self.limit)
-        )
+        self.fileSystem = fileSystem
+        self.isOpen = isOpen
+        self.freeBytes = min(freeBytes, Self.limit)
+        self.usableBytes = min(usableBytes, Self.limit)
     }
 }

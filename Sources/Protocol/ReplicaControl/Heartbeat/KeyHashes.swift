@@ -6,6 +6,7 @@ package struct KeyHashes: Sendable, Equatable {
     package let write, read: [UInt32]
 
     package init(write: [UInt32] = [], read: [UInt32] = []) {
-        (self.write, self.read) = (write, read)
+        self.write = write
+        self.read = read
     }
 }

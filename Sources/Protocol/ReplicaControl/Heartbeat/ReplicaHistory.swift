@@ -6,6 +6,7 @@ package struct ReplicaHistory: Sendable, Hashable {
     package var formerSize: UInt64
 
     package init(firstWrite: UInt64 = 0, formerSize: UInt64 = 0) {
-        (self.firstWrite, self.formerSize) = (firstWrite, formerSize)
+        self.firstWrite = firstWrite
+        self.formerSize = formerSize
     }
 }

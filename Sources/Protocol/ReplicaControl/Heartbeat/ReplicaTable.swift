@@ -26,7 +26,8 @@ package struct ReplicaTable: Sendable, Equatable {
     package subscript(id: VolumeID) -> ListedReplica? {
         get { pages[Int(id) % ReplicaTable.pageCount].entries[id] }
         set {
-            let (number, old) = (Int(id) % ReplicaTable.pageCount, self[id])
+            let number = Int(id) % ReplicaTable.pageCount
+            let old = self[id]
             guard old != newValue else { return }
             pages[number].entries[id] = newValue
             pages[number].version = Version()

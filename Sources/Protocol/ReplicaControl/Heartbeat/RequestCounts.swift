@@ -10,7 +10,8 @@ package struct RequestCounts: Sendable, Equatable {
     package private(set) var latencies: [UInt64]
 
     package init(requests: UInt64 = 0, errors: UInt64 = 0, latencies: [UInt64] = []) {
-        (self.requests, self.errors) = (requests, errors)
+        self.requests = requests
+        self.errors = errors
         self.latencies = (0..<Self.rangeLimit).map { $0 < latencies.count ? latencies[$0] : 0 }
     }
 

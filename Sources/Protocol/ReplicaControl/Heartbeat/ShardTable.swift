@@ -23,7 +23,8 @@ package struct ShardTable: Sendable, Equatable {
     package subscript(id: ShardID) -> ShardStatus? {
         get { pages[Int(id.volume) % ShardTable.pageCount]?.entries[id] }
         set {
-            let (number, old) = (Int(id.volume) % ShardTable.pageCount, self[id])
+            let number = Int(id.volume) % ShardTable.pageCount
+            let old = self[id]
             guard old != newValue else { return }
             pages[number, default: Page()].entries[id] = newValue
             pages[number]?.version = Version()

@@ -45,7 +45,8 @@ package struct ProtectionGoal: Sendable, Hashable {
     package let plainReplication: ReplicaPlacement
 
     package init(_ domain: FailureDomain, plainReplication: ReplicaPlacement) {
-        (self.domain, self.plainReplication) = (domain, plainReplication)
+        self.domain = domain
+        self.plainReplication = plainReplication
     }
 
     /// The form in messages and `.replica` files, where 0 means no goal.

@@ -6,7 +6,8 @@ package struct ChangeCursor: Sendable, Hashable {
     package var sequence: UInt64
 
     package init(log: UInt64 = 0, sequence: UInt64 = 0) {
-        (self.log, self.sequence) = (log, sequence)
+        self.log = log
+        self.sequence = sequence
     }
 }
 
@@ -47,7 +48,8 @@ package struct ChangeLog: Sendable {
     {
         var page = ChangePage<Entry>()
         page.cursor = cursor.log == id ? cursor : ChangeCursor(log: id)
-        var (low, high) = (0, changes.count)
+        var low = 0
+        var high = changes.count
         while low < high {
             let middle = (low + high) / 2
             if changes[middle].sequence <= page.cursor.sequence {

@@ -9,7 +9,8 @@ package struct CopyRequest: Sendable {
         package var expected: UInt64
 
         package init(_ piece: PeerReadReply.Piece, expecting expected: UInt64) {
-            (self.piece, self.expected) = (piece, expected)
+            self.piece = piece
+            self.expected = expected
         }
     }
 
@@ -34,8 +35,9 @@ package struct CopyRequest: Sendable {
     package var files: [File]
 
     package init(volume: VolumeID, openID: OpenID, generation: UInt64, files: [File]) {
-        (self.volume, self.openID, self.generation, self.files) = (
-            volume, openID, generation, files
-        )
+        self.volume = volume
+        self.openID = openID
+        self.generation = generation
+        self.files = files
     }
 }

@@ -10,7 +10,10 @@ package struct MirrorFindings: Sendable, Hashable {
         package var kind: Kind
         package var text: String
 
-        package init(_ kind: Kind, _ text: String) { (self.kind, self.text) = (kind, text) }
+        package init(_ kind: Kind, _ text: String) {
+            self.kind = kind
+            self.text = text
+        }
     }
 
     /// The maximum length of each list of volumes, and of the list of problems.

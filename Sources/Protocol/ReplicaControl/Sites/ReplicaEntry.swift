@@ -5,7 +5,10 @@ package struct DataPosition: Sendable, Hashable {
     package var file: UInt64
     package var offset: UInt64
 
-    package init(file: UInt64 = 0, offset: UInt64 = 0) { (self.file, self.offset) = (file, offset) }
+    package init(file: UInt64 = 0, offset: UInt64 = 0) {
+        self.file = file
+        self.offset = offset
+    }
 }
 
 /// What the mirror needs to know of an open replica.
@@ -35,7 +38,9 @@ package struct ReplicaEntry: Sendable, Hashable {
     package var isMarkedReadOnly = false
 
     package init(volume: VolumeID, directory: DirectoryID, openID: OpenID) {
-        (self.volume, self.directory, self.openID) = (volume, directory, openID)
+        self.volume = volume
+        self.directory = directory
+        self.openID = openID
     }
 }
 

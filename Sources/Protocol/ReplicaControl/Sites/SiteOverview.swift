@@ -44,7 +44,10 @@ package struct LeaderTime: Sendable, Hashable {
     package var term: UInt64
     package var time: Duration
 
-    package init(term: UInt64, time: Duration) { (self.term, self.time) = (term, time) }
+    package init(term: UInt64, time: Duration) {
+        self.term = term
+        self.time = time
+    }
 }
 
 /// What the mirror needs to know of a catalog's row.
@@ -69,8 +72,11 @@ package struct CatalogEntry: Sendable, Hashable {
         volume: VolumeID, collection: String, ttl: TimeToLive, condition: Condition,
         members: [DirectoryID]
     ) {
-        (self.volume, self.collection, self.ttl) = (volume, collection, ttl)
-        (self.condition, self.members) = (condition, members)
+        self.volume = volume
+        self.collection = collection
+        self.ttl = ttl
+        self.condition = condition
+        self.members = members
     }
 
     /// Returns whether two sites' rows can be those of one volume.

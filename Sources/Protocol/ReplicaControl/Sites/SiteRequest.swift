@@ -28,7 +28,9 @@ package struct SiteRequest: Sendable {
     package var largestKey: NeedleKey?
 
     package init(_ change: Change, expecting state: SiteState, partnerIDs: UsedIDs = UsedIDs()) {
-        (self.change, expected, self.partnerIDs) = (change, state, partnerIDs)
+        self.change = change
+        expected = state
+        self.partnerIDs = partnerIDs
     }
 }
 
@@ -38,6 +40,7 @@ package struct UsedIDs: Sendable, Hashable {
     package var key: NeedleKey
 
     package init(volume: VolumeID = 0, key: NeedleKey = 0) {
-        (self.volume, self.key) = (volume, key)
+        self.volume = volume
+        self.key = key
     }
 }

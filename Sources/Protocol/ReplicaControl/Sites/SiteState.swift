@@ -73,7 +73,10 @@ package struct SiteState: Sendable, Hashable, Codable {
         guard words.count == 5, words[0] != 0, words[1] < 2, words[2] < Role.allCases.count,
             words[3] < 1 << 62
         else { return nil }
-        (pair, side, role) = (words[0], words[1], Role.allCases[Int(words[2])])
-        (generation, firstKey) = (words[3], words[4])
+        pair = words[0]
+        side = words[1]
+        role = Role.allCases[Int(words[2])]
+        generation = words[3]
+        firstKey = words[4]
     }
 }

@@ -1,4 +1,4 @@
-internal import Glibc
+import Glibc
 package import Model
 
 /// The same range of several shards that have no checksums, so that only parity reveals damage.

@@ -66,7 +66,8 @@ package struct UnconvertedIndex: Sendable {
     private func search(
         _ key: NeedleKey, in file: any DiskFile
     ) throws(DiskError) -> (row: IndexRow, number: UInt64)? {
-        var (low, high) = (UInt64(0), rowCount)
+        var low = UInt64(0)
+        var high = rowCount
         while low < high {
             let middle = low + (high - low) / 2
             let bytes = try page(at: middle, count: 1, of: file)

@@ -20,7 +20,8 @@ package enum UnconvertedJournal {
 
     /// Durably appends keys, overwriting a partly written one at the end.
     package static func append(_ keys: [NeedleKey], to file: any DiskFile) throws(DiskError) {
-        let (length, bytes) = (try file.length(), bytes(of: keys))
+        let length = try file.length()
+        let bytes = bytes(of: keys)
         try unsafe file.write(bytes.span.bytes, at: length - length % UInt64(keyBytes))
         try file.sync()
     }

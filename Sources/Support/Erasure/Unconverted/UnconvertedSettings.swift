@@ -1,4 +1,4 @@
-internal import FoundationEssentials
+import FoundationEssentials
 package import Model
 
 /// What SeaweedFS's `.vif` file says about an erasure-coded volume.
@@ -25,7 +25,8 @@ package struct UnconvertedSettings: Sendable, Equatable {
         expiresAt = max(file["expireAtSec"], file["DestroyTime"])
         if file["datFileSize"] <= Self.sizeLimit { dataSize = file["datFileSize"] }
         guard let shards = file.members["ecShardConfig"] else { return }
-        let (data, parity) = (shards["dataShards"], shards["parityShards"])
+        let data = shards["dataShards"]
+        let parity = shards["parityShards"]
         ratio = ShardRatio(data: Int(clamping: data), parity: Int(clamping: parity)) ?? ratio
         encodedAt = shards["encodeTsNs"]
         if shards["blockSize"] <= Self.sizeLimit { blockSize = shards["blockSize"] }

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import CImages
-internal import Glibc
+import Bytes
+import CImages
+import Glibc
 
 /// The main loop of a worker process.
 ///
@@ -50,7 +50,8 @@ package enum ImageWorker {
             return try reply(error.kind == .tooLarge ? .tooLarge : .invalid, error.reason)
         }
         guard let result else { return try reply(.unchanged) }
-        let (length, limit) = (unsafe result.bytes.count, ImageLimits.resultBytes)
+        let length = unsafe result.bytes.count
+        let limit = ImageLimits.resultBytes
         guard length <= limit else {
             return try reply(.tooLarge, "the result has \(length) bytes; the limit is \(limit)")
         }

@@ -41,7 +41,8 @@ struct Pipeline {
 
     /// The size after the EXIF orientation is applied.
     private var size: ImageSize {
-        let (width, height) = (header["width"], header["height"])
+        let width = header["width"]
+        let height = header["height"]
         return (5...8).contains(header["orientation"])
             ? ImageSize(width: height, height: width) : ImageSize(width: width, height: height)
     }

@@ -1,4 +1,4 @@
-internal import CImages
+import CImages
 
 /// Bytes that libvips owns: an encoded image.
 @safe final class VipsBlob {

@@ -20,7 +20,8 @@ package struct ClockTrust: Sendable, Equatable {
         package var monotonic: Int64
 
         package init(wall: Int64, monotonic: Int64) {
-            (self.wall, self.monotonic) = (wall, monotonic)
+            self.wall = wall
+            self.monotonic = monotonic
         }
 
         var offset: Int64 { wall - monotonic }
@@ -34,7 +35,8 @@ package struct ClockTrust: Sendable, Equatable {
         package var isIndependent: Bool
 
         package init(lead: Int64, isIndependent: Bool) {
-            (self.lead, self.isIndependent) = (lead, isIndependent)
+            self.lead = lead
+            self.isIndependent = isIndependent
         }
     }
 
@@ -55,7 +57,10 @@ package struct ClockTrust: Sendable, Equatable {
 
     /// Starts by trusting the clock, or only as far as `reached`, a time known to have passed.
     package init(_ now: Reading, reached: Int64? = nil) {
-        (reading, steady, anchor, lowest) = (now, now, now.offset, now.offset)
+        reading = now
+        steady = now
+        anchor = now.offset
+        lowest = now.offset
         proven = reached.flatMap { now.wall - $0 > Self.tolerance ? $0 - now.monotonic : nil }
     }
 
@@ -81,7 +86,10 @@ package struct ClockTrust: Sendable, Equatable {
 
     /// Takes a new reading, which is how jumps are found and waits end.
     package mutating func observe(_ now: Reading) {
-        if abs(now.offset - steady.offset) > Self.tolerance { (steady, isConfirmed) = (now, false) }
+        if abs(now.offset - steady.offset) > Self.tolerance {
+            steady = now
+            isConfirmed = false
+        }
         reading = now
         lowest = min(lowest, now.offset)
         if jump > 0, abs(now.offset - anchor) <= Self.tolerance { acceptJump() }
@@ -109,13 +117,18 @@ package struct ClockTrust: Sendable, Equatable {
 
     /// Trusts the clock and all stored times on an operator's word, until a reference objects.
     package mutating func confirm() {
-        (anchor, lowest, proven, referenceOffset) = (reading.offset, reading.offset, nil, nil)
-        (corrections, isConfirmed) = ([], true)
+        anchor = reading.offset
+        lowest = reading.offset
+        proven = nil
+        referenceOffset = nil
+        corrections = []
+        isConfirmed = true
     }
 
     private mutating func accept() {
         if jump > 0 { acceptJump() }
-        (anchor, proven) = (reading.offset, nil)
+        anchor = reading.offset
+        proven = nil
     }
 
     /// Records the jump as a correction, since it may have corrected a clock that dated files too
@@ -161,9 +174,10 @@ extension ClockTrust {
                 numbers.count.isMultiple(of: 2), numbers.allSatisfy({ $0.magnitude < Self.limit })
             else { return nil }
             reading = Reading(wall: numbers[0], monotonic: numbers[1])
-            (anchor, lowest, proven, referenceOffset) = (
-                numbers[2], numbers[3], numbers[4], numbers[5]
-            )
+            anchor = numbers[2]
+            lowest = numbers[3]
+            proven = numbers[4]
+            referenceOffset = numbers[5]
             corrections = stride(from: 6, to: numbers.count, by: 2).map {
                 .init(
                     end: UInt64(clamping: numbers[$0]), seconds: UInt64(clamping: numbers[$0 + 1]))
@@ -171,9 +185,10 @@ extension ClockTrust {
         }
 
         fileprivate init(_ trust: ClockTrust) {
-            (reading, anchor, lowest, corrections) = (
-                trust.reading, trust.anchor, trust.lowest, trust.corrections
-            )
+            reading = trust.reading
+            anchor = trust.anchor
+            lowest = trust.lowest
+            corrections = trust.corrections
             proven = min(trust.proven ?? .max, reading.offset)
             referenceOffset = trust.referenceOffset ?? reading.offset
         }
@@ -199,7 +214,9 @@ extension ClockTrust {
         let before = memory.reading
         if isSameBoot, now.monotonic >= before.monotonic {
             self.init(now)
-            (anchor, lowest, corrections) = (memory.anchor, memory.lowest, memory.corrections)
+            anchor = memory.anchor
+            lowest = memory.lowest
+            corrections = memory.corrections
             if before.offset - memory.proven > Self.tolerance { proven = memory.proven }
             if abs(before.offset - memory.referenceOffset) > Self.tolerance {
                 referenceOffset = memory.referenceOffset

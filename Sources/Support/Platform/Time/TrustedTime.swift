@@ -6,7 +6,10 @@ package struct TrustedTime: Sendable, Equatable {
         package var end: UInt64
         package var seconds: UInt64
 
-        package init(end: UInt64, seconds: UInt64) { (self.end, self.seconds) = (end, seconds) }
+        package init(end: UInt64, seconds: UInt64) {
+            self.end = end
+            self.seconds = seconds
+        }
     }
 
     /// A Unix second that has certainly been reached.
@@ -15,7 +18,8 @@ package struct TrustedTime: Sendable, Equatable {
     package var corrections: [Correction]
 
     package init(seconds: UInt64, corrections: [Correction] = []) {
-        (self.seconds, self.corrections) = (seconds, corrections)
+        self.seconds = seconds
+        self.corrections = corrections
     }
 
     /// Returns the latest second at which something that is dated `stored` can have happened.

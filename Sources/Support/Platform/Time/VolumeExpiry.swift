@@ -12,7 +12,8 @@ package struct VolumeExpiry: Sendable {
     /// Returns `nil` for a TTL of 0; `lastWrite` may be any time after which nothing was written.
     package init?(ttl: UInt64, lastWrite: some BinaryInteger) {
         guard ttl > 0 else { return nil }
-        (self.ttl, self.lastWrite) = (ttl, UInt64(clamping: lastWrite))
+        self.ttl = ttl
+        self.lastWrite = UInt64(clamping: lastWrite)
     }
 
     /// Returns the first second in which the volume is expired.

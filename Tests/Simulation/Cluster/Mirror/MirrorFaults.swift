@@ -60,7 +60,9 @@ struct MirrorFaults {
         try disturb(for: world.pick(5...20), faults)
         mirror.a.cutUntil = world.now + world.pick(0...12) * second
         try disturb(for: world.pick(0...3), [])
-        (mirror.b.cutUntil, mirror.b.stallUntil, mirror.b.noiseUntil) = (0, 0, 0)
+        mirror.b.cutUntil = 0
+        mirror.b.stallUntil = 0
+        mirror.b.noiseUntil = 0
         try mirror.force(mirror.b)
         try disturb(for: 8, faults)
         try calm()
@@ -150,13 +152,11 @@ struct MirrorFaults {
     }
 
     private func strike(_ fault: Fault, _ site: SimulatedSite) {
-        let (cluster, duration) = (
-            site.world, world.pick(100...(world.chance(25) ? 14_000 : 3000)) * millisecond
-        )
-        let (machine, id, end) = (
-            cluster.machines[world.pick(0...2)], world.pick(from: site.liveVolumes) ?? 1,
-            world.now + duration
-        )
+        let cluster = site.world
+        let duration = world.pick(100...(world.chance(25) ? 14_000 : 3000)) * millisecond
+        let machine = cluster.machines[world.pick(0...2)]
+        let id = world.pick(from: site.liveVolumes) ?? 1
+        let end = world.now + duration
         world.tell(
             "fault on site \(site.name): \(fault), \(machine.address.host), volume \(id), until \(end)"
         )
@@ -186,9 +186,8 @@ struct MirrorFaults {
         case .move: _ = cluster.command(.move, id, machine)
         case .newVolume:
             guard site.state.role.servesClients, site.liveVolumes.count < 5 else { return }
-            let (replication, ttl) = (
-                UInt8(world.pick(0...2)), world.chance(25) ? TimeToLive(minutes: 1440) : .none
-            )
+            let replication = UInt8(world.pick(0...2))
+            let ttl = world.chance(25) ? TimeToLive(minutes: 1440) : .none
             _ = mirror.spawn { _ = try? await mirror.createVolume(on: site, replication, ttl: ttl) }
         case .deletedVolume:
             if site === mirror.primary, site.liveVolumes.count > 1, cluster.submit(.delete, id) {

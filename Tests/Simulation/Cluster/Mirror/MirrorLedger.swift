@@ -29,9 +29,11 @@ final class FileVersion: @unchecked Sendable {
     var hasRemovedFile = false
 
     init(_ number: Int, _ file: FileID, isDelete: Bool, on site: SimulatedSite) {
-        (self.number, self.file, self.isDelete, self.site, began) = (
-            number, file, isDelete, site.name, site.world.now
-        )
+        self.number = number
+        self.file = file
+        self.isDelete = isDelete
+        self.site = site.name
+        began = site.world.now
     }
 }
 
@@ -182,7 +184,8 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
             let isNew = { (version: FileVersion) in
                 version.site == winner.name && version.began >= forcedAt
             }
-            let (new, old) = (history.filter(isNew), history.filter { !isNew($0) })
+            let new = history.filter(isNew)
+            let old = history.filter { !isNew($0) }
             let isShipped = old.allSatisfy { $0.acknowledgedAt ?? .max < syncedAt - 6 * second }
             let last = old.last { $0.acknowledgedAt != nil }
             for found in contents(of: file, on: winner) {

@@ -167,7 +167,8 @@ import Testing
             let file = try m.upload(to: m.a)
             try m.run(for: 10 * second)
             // No lag can be true between the loss and the round that sees it.
-            (m.ledger.hasSplit, m.b.nextCopyDelay) = (true, 30 * second)
+            m.ledger.hasSplit = true
+            m.b.nextCopyDelay = 30 * second
             if isRolledBack {
                 machine.backup.map(machine.restore)
             } else {

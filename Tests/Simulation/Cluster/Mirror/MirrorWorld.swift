@@ -117,7 +117,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         async throws -> VolumeID
     {
         guard let leader = site.world.leader else { throw CancellationError() }
-        let (id, servers) = (site.world.register.maxVolumeID + 1, leader.connections.map(\.facts))
+        let id = site.world.register.maxVolumeID + 1
+        let servers = leader.connections.map(\.facts)
         site.world.propose(.raiseMaxVolumeID(id))
         try await LeaderResources(site: site, leader: leader).create(
             id, ttl: ttl, replication: replication, among: servers)
@@ -185,7 +186,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
             Ticks($0.world.register.catalog.site.syncedAt) - World.origin
                 - $0.world.machines[0].clockOffset
         }
-        (ledger.hasSplit, split) = (true, split ?? (stored.min() ?? 0, world.now))
+        ledger.hasSplit = true
+        split = split ?? (stored.min() ?? 0, world.now)
         try perform { [self] in try await SiteRoles(site, self).force() }
         count("forced promotions")
     }
@@ -195,7 +197,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         throws
     {
         let keeps = choice != .discard
-        (isResolving, ledger.hasSplit) = (true, true)
+        isResolving = true
+        ledger.hasSplit = true
         defer { isResolving = false }
         for isDryRun in keeps ? [false] : [true, false] {
             let summary = try perform { [self] in
@@ -275,9 +278,9 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
 
     /// Copies the disks of a site's servers and masters; the result puts them back.
     func snapshot(_ site: SimulatedSite) -> () -> Void {
-        let (machines, masters, keys) = (
-            site.world.machines, site.world.register, ledger.assignedKeys
-        )
+        let machines = site.world.machines
+        let masters = site.world.register
+        let keys = ledger.assignedKeys
         let first = ledger.versions.count
         let note = site.note
         for machine in machines { machine.takeBackup() }

@@ -26,7 +26,9 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     private var services: [Int: (server: Server, intake: CopyIntake, feed: ReplicaFeed)] = [:]
 
     init(_ name: String, _ world: World, _ mirror: MirrorWorld) {
-        (self.name, self.world, self.mirror) = (name, world, mirror)
+        self.name = name
+        self.world = world
+        self.mirror = mirror
         world.site = self
     }
 

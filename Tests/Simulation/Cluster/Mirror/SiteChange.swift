@@ -22,7 +22,10 @@ struct SiteChange: Change {
     var diskTime: Ticks?
 
     init(_ kind: Kind, _ site: SimulatedSite, _ server: Server, _ volume: Volume) {
-        (self.kind, self.site, self.server, self.volume) = (kind, site, server, volume)
+        self.kind = kind
+        self.site = site
+        self.server = server
+        self.volume = volume
     }
 
     var key: NeedleKey {
@@ -54,9 +57,8 @@ struct SiteChange: Change {
             diskTime ?? server.diskTime, orElse: { completion(.failure(.closed(volume.id))) }
         ) {
             // The engine's pools run inline, so it has answered when the call returns.
-            let (result, ledger) = (
-                Box(Result<Void, NeedleError>.failure(.closed(volume.id))), site.mirror.ledger
-            )
+            let result = Box(Result<Void, NeedleError>.failure(.closed(volume.id)))
+            let ledger = site.mirror.ledger
             let before = ledger.version(of: key, in: volume)
             switch kind {
             case .client(let version) where version.isDelete:
@@ -131,7 +133,8 @@ struct SiteChange: Change {
         guard let replica = member.volumes[volume.id] else {
             return reply(.success(.failure(.wrongEpoch(volume.id))))
         }
-        var (sent, stamp) = (kind, stamp)
+        var sent = kind
+        var stamp = stamp
         if case .copy(let copy) = kind {
             sent = .copy(FileCopy(copy.change, generation: copy.generation))
         }

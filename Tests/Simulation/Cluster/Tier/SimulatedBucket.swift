@@ -26,14 +26,12 @@ final class SimulatedBucket {
 
     /// Returns a range of a base, or `nil` if one of its objects is gone.
     func bytes(_ range: Range<UInt64>, of encoding: Encoding, in id: VolumeID) -> [UInt8]? {
-        let (folder, size) = (
-            ObjectFolder(volume: id, encoding: encoding.id), UInt64(encoding.pageSize)
-        )
+        let folder = ObjectFolder(volume: id, encoding: encoding.id)
+        let size = UInt64(encoding.pageSize)
         var bytes: [UInt8] = []
         for part in range.lowerBound / size...(range.upperBound - 1) / size {
-            let (key, wanted) = (
-                folder.key(ofPart: part), range.clamped(to: encoding.range(ofPart: part))
-            )
+            let key = folder.key(ofPart: part)
+            let wanted = range.clamped(to: encoding.range(ofPart: part))
             guard let object = objects[key] else { return nil }
             bytes += object.dropFirst(Int(wanted.lowerBound % size)).prefix(wanted.count)
         }
@@ -79,7 +77,8 @@ struct BucketClient: ObjectStore {
             world.fail(20, "\(server.name) replaces \(key)")
         }
         if has(.droppedUploads, bucket), world.chance(50) { return }
-        (bucket.objects[key], bucket.uploads[key]) = (bytes, bytes)
+        bucket.objects[key] = bytes
+        bucket.uploads[key] = bytes
         if has(.changedUploads, bucket) {
             bucket.objects[key]?[world.pick(0...bytes.count - 1)] ^= 4
         }

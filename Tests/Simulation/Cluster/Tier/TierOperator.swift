@@ -50,7 +50,8 @@ final class TierOperator: @unchecked Sendable {
     ///
     /// No scrub reads objects, so the operator verifies them instead of waiting for the daily listing.
     func endFaults() {
-        (bucket.faults, misdirected) = ([:], nil)
+        bucket.faults = [:]
+        misdirected = nil
         for volume in world.machines.compactMap(\.server).flatMap(\.openVolumes)
         where volume.base.map({ world.shards.lost[$0.id] != nil }) == true {
             ObjectCheck(of: volume)?.run()
