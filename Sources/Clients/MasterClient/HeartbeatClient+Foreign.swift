@@ -94,8 +94,8 @@ extension HeartbeatClient {
     /// can follow only after forgetting the old cluster id.
     private func forgetClusterIfEmpty(for found: ForeignMaster) -> Bool {
         guard let report = state.withLock({ $0.report }), report.replicas.count == 0,
-            report.openingVolumes.isEmpty, report.heldVolumes.isEmpty,
-            report.problems.isEmpty, report.closedDirectories.isEmpty,
+            report.openingVolumes.isEmpty, report.condition.heldVolumes.isEmpty,
+            report.condition.problems.isEmpty, report.condition.closedDirectories.isEmpty,
             report.shards.count == 0, report.unconvertedShards.isEmpty
         else { return false }
         logger.notice(
@@ -166,7 +166,7 @@ extension HeartbeatClient {
         // Do not disclose volumes or disks to a foreign cluster.
         report.volumes = []
         report.diskSpace = [:]
-        report.problems = []
+        report.condition.problems = []
         report.shards = ShardTable()
         report.unconvertedShards = []
         let id = memory.topologyID

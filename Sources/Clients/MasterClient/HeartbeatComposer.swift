@@ -10,6 +10,21 @@ import WireMessages
 /// copy of the list still matches. An *absence* is the reason why the server is not serving one of
 /// its volumes.
 struct HeartbeatComposer {
+    /// The server-wide values whose change is reported at once; free space waits for the next period.
+    private struct Summary: Equatable {
+        let condition: ServerCondition
+        let slots: [DirectorySlots]
+        let isNearlyFull: [Bool]
+        let unconvertedShards: [UnconvertedShardEntry]
+
+        init(_ report: ServerReport) {
+            condition = report.condition
+            slots = report.directorySlots
+            isNearlyFull = report.rooms.map(\.isNearlyFull)
+            unconvertedShards = report.unconvertedShards
+        }
+    }
+
     /// The number of changed volumes above which the full list may replace a delta.
     static let deltaLimit = 1000
 
@@ -20,21 +35,10 @@ struct HeartbeatComposer {
     /// The leader of a new cluster may first send the id in a heartbeat response.
     var hasClusterID: Bool
     private var sentVolumes = ReplicaTable()
-    private var sentSlots: [DirectorySlots] = []
-    private var sentProblems: [DirectoryProblem] = []
-    private var sentPeerFailures: [String: String] = [:]
-    private var sentKeyHashes = KeyHashes()
-    private var sentSecurity = SecurityStatus()
-    private var sentSavedRecords: [String: VolumeID] = [:]
-    private var sentClock = ClockStatus()
-    private var sentHeld: [VolumeID] = []
-    private var sentNearlyFull: [Bool] = []
-    private var sentState: UInt32 = 0
+    private var sentSummary: Summary?
     /// The replicas as of the last message that had their statuses and marks.
     private var sentStatuses = ReplicaTable()
     private var sentAbsences: [VolumeID: Absence] = [:]
-    private var sentClosed: Set<String> = []
-    private var sentUnconvertedShards: [UnconvertedShardEntry] = []
     /// The volume list that the next delta is based on; `nil` if `changes` must send a full list.
     private var list: ReplicaList?
 
@@ -75,17 +79,7 @@ struct HeartbeatComposer {
     /// Returns a message with all server-wide fields and no volume list.
     private mutating func summary(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat
     {
-        sentSlots = report.directorySlots
-        sentProblems = report.problems
-        sentPeerFailures = report.peerFailures
-        sentKeyHashes = report.keyHashes
-        sentSecurity = report.security
-        sentSavedRecords = report.savedRecords
-        sentClock = report.clock
-        sentHeld = report.heldVolumes
-        sentNearlyFull = report.rooms.map(\.isNearlyFull)
-        sentState = report.stateVersion
-        sentClosed = report.closedDirectories
+        let previous = exchange(&sentSummary, with: Summary(report))
         var message = head(report)
         message.publicURL = report.publicURL
         message.grpcPort = UInt32(clamping: report.grpcPort)
@@ -114,56 +108,30 @@ struct HeartbeatComposer {
         message.diskTotalBytes = report.diskSpace.mapValues(\.total)
         message.diskFreeBytes = report.diskSpace.mapValues(\.free)
         message.hasNoEcShards_p = report.unconvertedShards.isEmpty
-        if exchange(&sentUnconvertedShards, with: report.unconvertedShards)
-            != report.unconvertedShards
-        {
+        if previous?.unconvertedShards != report.unconvertedShards {
             message.ecShards = report.unconvertedShards.map(\.message)
         }
         let directories = report.directoryIDs.isEmpty ? [report.id] : report.directoryIDs
         // SeaweedFS would treat two empty ids as a duplicate directory.
         message.locationUuids = isSeaweedFS ? directories.filter { !$0.isEmpty } : directories
-        message.heldVolumes = report.heldVolumes
-        message.closedDirectories = report.closedDirectories.sorted()
         message.directoryPaths = report.directoryPaths
-        message.state = .with {
-            $0.maintenance = report.isInMaintenance
-            $0.version = report.stateVersion
-        }
         message.topologyID = topologyID
         message.site = report.site.words
-        message.reportedProblems = report.problems
-        message.peerFailures = report.peerFailures
-        message.keyMarks = report.keyHashes.write
-        message.readKeyMarks = report.keyHashes.read
-        message.savedRecords = report.savedRecords
+        report.condition.write(to: &message)
         if let counts = report.requests {
             message.requestCount = counts.requests
             message.errorCount = counts.errors
             message.latencyCounts = counts.latencies
         }
-        message.isReloadFailing = sentSecurity.hasFailedReload
-        message.isCertificateExpiring = sentSecurity.hasExpiringCertificate
-        message.takesPublicUploads = sentSecurity.takesPublicUploads
-        message.clockLeadSeconds = sentClock.lead
-        message.clockJumpSeconds = sentClock.jump
-        message.isClockIndependent = sentClock.isIndependent
         return message
     }
 
-    private func hasNewSummary(_ report: ServerReport) -> Bool {
-        report.directorySlots != sentSlots || report.problems != sentProblems
-            || report.stateVersion != sentState || report.heldVolumes != sentHeld
-            || report.closedDirectories != sentClosed || report.peerFailures != sentPeerFailures
-            || report.keyHashes != sentKeyHashes || report.security != sentSecurity
-            || report.unconvertedShards != sentUnconvertedShards || report.clock != sentClock
-            || report.savedRecords != sentSavedRecords
-            || report.rooms.map(\.isNearlyFull) != sentNearlyFull
-    }
+    private func hasNewSummary(_ report: ServerReport) -> Bool { Summary(report) != sentSummary }
 
     /// Returns a heartbeat with the full volume list.
     mutating func full(_ report: ServerReport, topologyID: String) -> MasterPb_Heartbeat {
         let replicas = report.replicas.all
-        sentUnconvertedShards = []
+        sentSummary = nil
         noteReplicas(report)
         var message = summary(report, topologyID: topologyID)
         message.volumes = replicas.map(\.entry)

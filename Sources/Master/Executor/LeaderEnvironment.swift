@@ -183,20 +183,10 @@ final class LeaderEnvironment: ClusterEnvironment {
 extension MasterShared {
     /// Refreshes the volumes affected by committed catalog changes, and wakes waiting jobs.
     mutating func noteCommitted(_ changes: [CatalogChange]) {
-        let ids = changes.compactMap { change -> VolumeID? in
-            switch change {
-            case .put(let row): row.id
-            case .drop(let id, _): id
-            case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
-            }
-        }
-        for id in ids where topology.legacyMembership.know(id) {
+        for id in changes.compactMap(\.volume) where topology.legacyMembership.know(id) {
             leader?.pendingLegacyUpdates.insert(id)
         }
-        topology.update(ids)
-        for case .replaceRule(let old, let new) in changes {
-            topology.noteChange(from: old, to: new)
-        }
+        topology.noteCommitted(changes)
         stateVersion += 1
     }
 }

@@ -91,24 +91,11 @@ struct Heartbeat: Sendable {
     /// Whether the server is shutting down, in which case an empty volume list does not mean that
     /// its volumes are lost.
     var isStopping = false
-    /// The volumes whose writes are paused until a move ends.
-    var held: Set<VolumeID>?
-    /// The ids of the directories that are closed to new volumes.
-    var closed: Set<String>?
+    var condition: ServerCondition?
     /// The directory paths, in the order of ``ServerIdentity/disks``.
     var paths: [String] = []
-    /// Whether an operator has closed the server to new volumes.
-    var isInMaintenance: Bool?
-    /// The server's storage problems, such as a full disk or missing volumes.
-    var problems: [DirectoryProblem]?
-    /// The errors in replicating to other servers, by peer address.
-    var peerFailures: [String: String]?
-    var keyHashes: KeyHashes?
-    var security: SecurityStatus?
-    var clock: ClockStatus?
     /// The requests since the stream's previous heartbeat.
     var requests: RequestCounts?
-    var savedRecords: [String: VolumeID]?
     /// The id of the cluster that the server belongs to; empty if not reported.
     var topologyID = ""
     /// Whether the server believes that its cluster has no masters left.
@@ -130,8 +117,19 @@ extension Heartbeat {
 
     /// Whether the heartbeat reports only liveness and capacity.
     var isIdle: Bool {
-        digest != nil && volumes == nil && added.isEmpty && changed.isEmpty && removed.isEmpty
-            && shards.isEmpty && absences.isEmpty && closed?.isEmpty != false
+        let changesVolumes =
+            volumes != nil || !added.isEmpty || !changed.isEmpty || !removed.isEmpty
+        let isDraining = condition?.closedDirectories.isEmpty == false
+        return digest != nil && !changesVolumes && shards.isEmpty && absences.isEmpty && !isDraining
+    }
+
+    /// Whether the jobs that wait for a change must look again once this has been applied.
+    var wakesJobs: Bool {
+        switch part {
+        case .whole: !isIdle
+        case .last: true
+        case .first, .middle: false
+        }
     }
 }
 
@@ -213,14 +211,15 @@ extension Topology {
             throw .unprintable(field: field, server: Topology.printable(server.url))
         }
         let changes = heartbeat.added.count + heartbeat.changed.count + heartbeat.removed.count
+        let condition = heartbeat.condition ?? ServerCondition()
         let most: [(String, Int, Int)] = [
             ("volumes", heartbeat.volumes?.count ?? 0, Topology.serverVolumeLimit),
             ("changed volumes", changes, Topology.serverVolumeLimit),
             ("absent volumes", heartbeat.absences.count, Topology.serverVolumeLimit),
-            ("token keys", heartbeat.keyHashes?.write.count ?? 0, Topology.serverLimit),
-            ("read token keys", heartbeat.keyHashes?.read.count ?? 0, Topology.serverLimit),
-            ("saved records", heartbeat.savedRecords?.count ?? 0, ServerReport.savedRecordLimit),
-            ("failing peers", heartbeat.peerFailures?.count ?? 0, Topology.serverLimit),
+            ("token keys", condition.keyHashes.write.count, Topology.serverLimit),
+            ("read token keys", condition.keyHashes.read.count, Topology.serverLimit),
+            ("saved records", condition.savedRecords.count, ServerCondition.savedRecordLimit),
+            ("failing peers", condition.peerFailures.count, Topology.serverLimit),
             ("directories", server.disks.count, Topology.directoryLimit),
             ("directory sizes", heartbeat.directorySlots.count, Topology.directoryLimit),
             ("disk types", heartbeat.maxVolumes.count, Topology.directoryLimit),

@@ -58,17 +58,14 @@ extension MasterCore {
             if number == MasterCore.partsBeforeEarlyResponse { try await accepted() }
             try change { $0.take(part, from: link) }.get()
         }
-        let digest = change { shared in
+        let isInSync = change { shared in
             if shared.leader?.warmUp.reported(heartbeat.server, now: .now) == true {
                 shared.stateVersion += 1
             }
             shared.foreignClusterRefusal = nil
             if let requests = heartbeat.requests { shared.history.add(requests) }
-            return shared.topology.digest(of: heartbeat.server.id)
+            return shared.topology.isInSync(after: heartbeat)
         }
-        // A mismatch after a full list is ignored, because resending the list would not fix it.
-        let isInSync =
-            heartbeat.volumes != nil || heartbeat.digest == nil || heartbeat.digest == digest
         if !isInSync { counters.heartbeats.add("digestMismatch") }
         heartbeatApplied.notifyAll()
         isTaken = true
@@ -175,13 +172,7 @@ extension MasterShared {
         _ heartbeat: Heartbeat, from link: ServerLink
     ) -> Result<Void, HeartbeatRefusal> {
         guard leader?.environment != nil else { return .failure(.notLeader) }
-        // Incrementing `stateVersion` wakes every waiting job. Do not increment it for an idle
-        // heartbeat, or before the last part of a split heartbeat.
-        switch heartbeat.part {
-        case .whole: if !heartbeat.isIdle { stateVersion += 1 }
-        case .last: stateVersion += 1
-        case .first, .middle: break
-        }
+        if heartbeat.wakesJobs { stateVersion += 1 }
         return Result { () throws(HeartbeatRefusal) in
             try topology.take(heartbeat, from: link)
         }

@@ -6,10 +6,10 @@ import WireMessages
 
 /// Converts the protobuf messages of one stream into ``Heartbeat`` values.
 ///
-/// The reader remembers the server's identity from the first message with an address, since later
-/// messages may omit it.
+/// The reader remembers the server's identity and condition, since later messages may omit them.
 struct HeartbeatReader {
     private(set) var server: ServerIdentity?
+    private var condition = ServerCondition()
     private var requestTotals: RequestCounts?
     private var list = RepeatedList()
     private var listRevision: UInt64?
@@ -38,15 +38,9 @@ struct HeartbeatReader {
         return message
     }
 
-    /// Returns whether a message describes the server in full, rather than only what has changed.
-    static func isFull(_ message: MasterPb_Heartbeat) -> Bool {
-        message.grpcPort > 0 || !message.maxVolumeCounts.isEmpty
-    }
-
     /// Decodes a message; returns `nil` if the server has not identified itself yet.
     mutating func read(_ message: MasterPb_Heartbeat) -> Heartbeat? {
-        let isFull = HeartbeatReader.isFull(message)
-        if !message.ip.isEmpty, server == nil || isFull { identify(message) }
+        if !message.ip.isEmpty, server == nil || message.hasSummary { identify(message) }
         guard let server else { return nil }
         var heartbeat = Heartbeat(server: server)
         for (type, count) in message.maxVolumeCounts { heartbeat.maxVolumes[type] = Int(count) }
@@ -90,17 +84,9 @@ struct HeartbeatReader {
         }
         heartbeat.addedEcShards = message.newEcShards.map { ShardInfo($0) }
         heartbeat.removedEcShards = message.deletedEcShards.map { ShardInfo($0) }
-        if message.hasState { heartbeat.isInMaintenance = message.state.maintenance }
-        if isFull {
-            heartbeat.problems = message.reportedProblems
-            heartbeat.peerFailures = message.peerFailures
-            heartbeat.keyHashes = KeyHashes(write: message.keyMarks, read: message.readKeyMarks)
-            heartbeat.security = SecurityStatus(
-                hasFailedReload: message.isReloadFailing,
-                hasExpiringCertificate: message.isCertificateExpiring,
-                takesPublicUploads: message.takesPublicUploads)
-            heartbeat.savedRecords = message.savedRecords
-            heartbeat.clock = ClockStatus(message)
+        if message.hasSummary || message.hasState {
+            condition = condition.updated(by: message)
+            heartbeat.condition = condition
         }
         heartbeat.level = message.level
         heartbeat.isStopping = message.isStopping
@@ -118,10 +104,6 @@ struct HeartbeatReader {
         for id in message.openingVolumes
         where heartbeat.absences[id] == nil && heartbeat.digest == nil {
             heartbeat.absences[id] = .opening
-        }
-        if isFull {
-            heartbeat.held = Set(message.heldVolumes)
-            heartbeat.closed = Set(message.closedDirectories)
         }
         if !message.latencyCounts.isEmpty {
             let totals = RequestCounts(

@@ -10,14 +10,14 @@ package struct ClusterClocks {
     private let followers: [(url: String, lead: Int64)]
 
     package init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
-        servers = topology?.sortedServers.map { ($0.url, $0.clock) } ?? []
+        servers = topology?.sortedServers.map { ($0.url, $0.condition.clock) } ?? []
         self.followers = followers.map { ($0.address, $0.clockLead) }
     }
 
     /// Returns the volume servers as references of the leader's time.
     static func references(in topology: Topology) -> [ClockTrust.Reference] {
         topology.servers.values.map {
-            .init(lead: $0.clock.lead, isIndependent: $0.clock.isIndependent)
+            .init(lead: $0.condition.clock.lead, isIndependent: $0.condition.clock.isIndependent)
         }
     }
 

@@ -77,7 +77,7 @@ extension MasterShared {
         let term = LeaderTerm(number: lastLeaderTerm, term: raftTerm)
         let mayHaveVolumes =
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
-        topology.reset(to: state)
+        topology.reset(to: state, at: .now)
         topology.advance(to: WallClock.seconds)
         let awaited =
             state.maxVolumeID == 0
@@ -103,28 +103,15 @@ extension MasterShared {
     mutating func endTerm() -> LeaderState? {
         stateVersion += 1
         discarded = topology
-        topology.reset(to: MasterState())
+        topology.reset(to: MasterState(), at: .now)
         watchers.leaveAll()
         return leader.take()
     }
 
     /// Propagates pending changes to the topology, the scheduler and subscribed clients.
-    ///
-    /// The topology learns which volumes are being compacted or expired by a job. The scheduler
-    /// learns which volumes have changed and need a check. Clients receive the changed volume
-    /// locations.
     mutating func publish() {
         topology.isWarmingUp = warmUpSecondsLeft != nil
-        for id in leader?.scheduler.takeRestrictionChanges() ?? [] {
-            topology.restrictions[id] = leader?.scheduler.restriction(of: id)
-            topology.refresh(id)
-        }
-        if !topology.dirty.isEmpty {
-            leader?.scheduler.markDirty(topology.dirty)
-            topology.dirty = []
-            stateVersion += 1
-        }
-        topology.isAwaitingSweep = leader?.scheduler.isAwaitingSweep ?? false
+        if leader?.scheduler.exchangeChanges(with: &topology) == true { stateVersion += 1 }
         let changes = topology.changes.take()
         for change in changes { topology.announcedLocations.take(change) }
         watchers.notify(changes)

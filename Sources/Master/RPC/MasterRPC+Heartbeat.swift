@@ -108,7 +108,7 @@ extension MasterRPC {
         defer { core.disconnected(connection: connection) }
         var reader = HeartbeatReader()
         var hasResponded = false
-        var awaitsList = false
+        var responses = ResponseRule()
         func greet(_ server: String) async throws {
             guard !hasResponded else { return }
             hasResponded = true
@@ -161,12 +161,13 @@ extension MasterRPC {
                 NamePrefetch.shared.add(heartbeat.server.url, refresh: !hasResponded)
                 let id = heartbeat.server.id
                 try await greet(id)
-                let asksForList = !isInSync && !awaitsList
-                awaitsList = !isInSync || awaitsList && heartbeat.volumes == nil
                 let drained = core.shared.withLock { $0.topology.drainedDirectories(of: id) }
-                guard asksForList || heartbeat.closed ?? drained != drained else { continue }
+                guard
+                    let due = responses.response(
+                        to: heartbeat, isInSync: isInSync, drained: drained)
+                else { continue }
                 var message = core.heartbeatResponse(for: id)
-                message.resendFullVolumeList = asksForList
+                message.resendFullVolumeList = due.asksForList
                 try await response.write(message)
             }
         }
@@ -178,7 +179,7 @@ extension MasterRPC {
     ) async throws -> Applied {
         guard let heartbeat = reader.read(message), let address = PeerAddress(heartbeat.server)
         else {
-            if message.ip.isEmpty, !HeartbeatReader.isFull(message) { return .ignored }
+            if message.ip.isEmpty, !message.hasSummary { return .ignored }
             throw HeartbeatRefusal.nameless
         }
         if heartbeat.isOrphaned, try await core.admitsOrphanedServer(heartbeat) { return .takenIn }

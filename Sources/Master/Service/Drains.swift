@@ -53,7 +53,9 @@ package struct DrainReport: Sendable {
                 ] + health.problems
             return
         }
-        let undeleted = server.problems.filter { $0.kind == .undeleted && health.covers($0) }
+        let undeleted = server.condition.problems.filter {
+            $0.kind == .undeleted && health.covers($0)
+        }
         remarks += undeleted.map {
             "the files of deleted replicas stay in \($0.directory), because they cannot be removed "
                 + "(volumes \($0.volumes.listed(8)))"
@@ -117,7 +119,8 @@ extension Topology {
     fileprivate func unlistedContent(of drain: DrainHealth, on server: ServerNode) -> [String] {
         var problems: [String] = []
         // A replica that only awaits the removal of its files is no longer needed.
-        let undeleted = server.problems.filter { $0.kind == .undeleted }.flatMap(\.volumes)
+        let undeleted = server.condition.problems.filter { $0.kind == .undeleted }.flatMap(
+            \.volumes)
         let counted = Set(drain.volumes.map(\.id) + undeleted)
         let others = (drain.server?.directories ?? []).map(\.id).filter {
             $0 != drain.directory?.id ?? $0
@@ -145,7 +148,7 @@ extension Topology {
         // A problem blocks the drain only if the directory may hold volumes that the server cannot
         // report. A full or read-only disk can still be emptied.
         return problems
-            + server.problems.filter { $0.hidesContent && drain.covers($0) }
+            + server.condition.problems.filter { $0.hidesContent && drain.covers($0) }
             .map { "\($0.place): \($0.text)" }
     }
 

@@ -61,6 +61,7 @@ extension ServerNode {
     /// blocks the whole server until the server confirms that it creates no volumes there.
     package var isDrained: Bool {
         guard !drains.isEmpty else { return false }
+        let closed = condition.closedDirectories.intersection(directories)
         return drains.contains { $0.directory == nil } || !drainedDirectories.isSubset(of: closed)
             || closed == directories
     }

@@ -13,10 +13,10 @@ package enum KeyMismatch {
     ///
     /// `leaderHash` is the mark of the leader's signing key, or 0 if the leader has no key.
     package static func ofWrites(in topology: Topology, leaderHash: UInt32) -> [String] {
-        let servers = topology.sortedServers.filter { !$0.keyHashes.write.isEmpty }
-        let signers = Dictionary(grouping: servers) { $0.keyHashes.write[0] }
-        return servers.filter { $0.keyHashes.write.count > 1 }.compactMap { server in
-            let accepted = server.keyHashes.write.dropFirst()
+        let servers = topology.sortedServers.filter { !$0.condition.keyHashes.write.isEmpty }
+        let signers = Dictionary(grouping: servers) { $0.condition.keyHashes.write[0] }
+        return servers.filter { $0.condition.keyHashes.write.count > 1 }.compactMap { server in
+            let accepted = server.condition.keyHashes.write.dropFirst()
             guard accepted.contains(leaderHash) else {
                 return "\(server.url) needs write tokens, and the leader has "
                     + describe(leaderHash)
@@ -36,7 +36,7 @@ package enum KeyMismatch {
     package static func ofReads(in topology: Topology, leaderHash: UInt32) -> [String] {
         guard leaderHash != 0 else { return [] }
         return topology.sortedServers.filter {
-            let accepted = $0.keyHashes.read.dropFirst()
+            let accepted = $0.condition.keyHashes.read.dropFirst()
             return !accepted.isEmpty && !accepted.contains(leaderHash)
         }.map { "\($0.url) needs read tokens, and the leader has another key" }
     }

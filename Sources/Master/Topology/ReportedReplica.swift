@@ -74,10 +74,6 @@ extension ServerNode {
             changes.significant.insert(id)
         }
         takeAbsences(heartbeat, &changes)
-        if let now = heartbeat.held, now != held {
-            changes.significant.formUnion(now.symmetricDifference(held))
-            held = now
-        }
         unconvertedShards.take(heartbeat)
         return changes
     }

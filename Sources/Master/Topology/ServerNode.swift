@@ -20,12 +20,10 @@ package struct ServerNode: ProtocolPeer {
     private(set) var disks: [String] = []
     /// The directory paths, indexed like ``disks``; empty if not reported.
     private(set) var paths: [String] = []
-    /// The volumes whose writes are paused until a move ends.
-    var held: Set<VolumeID> = []
+    /// The server's problems and settings, as it last reported them.
+    package private(set) var condition = ServerCondition()
     /// The active drains of this server and its directories.
     var drains: [DrainTarget] = []
-    /// The ids of the directories that the server reports as closed to new volumes.
-    private(set) var closed: Set<String> = []
     /// Whether the first volume list is still being applied, so that more volumes may appear.
     var isLoading = false
     /// Whether the server is shutting down; it then reports no volumes.
@@ -72,17 +70,6 @@ package struct ServerNode: ProtocolPeer {
     package internal(set) var unconvertedShards = UnconvertedShards()
     /// The volumes present in more than one directory, with the indexes of those directories.
     package internal(set) var duplicateVolumes: [VolumeID: [UInt32]] = [:]
-    /// The problems that the server reports for its directories.
-    package private(set) var problems: [DirectoryProblem] = []
-    /// The errors in replicating to other servers, by peer address.
-    private(set) var peerFailures: [String: String] = [:]
-    private(set) var keyHashes = KeyHashes()
-    package private(set) var security = SecurityStatus()
-    private(set) var clock = ClockStatus()
-    /// See ``ServerReport/savedRecords``.
-    package private(set) var savedRecords: [String: VolumeID] = [:]
-    /// Whether an operator has closed the server to new volumes.
-    package private(set) var isInMaintenance = false
     /// Whether the server has reported this cluster's id as its own.
     private(set) var isKnown = false
     package internal(set) var link: ServerLink
@@ -128,10 +115,10 @@ package struct ServerNode: ProtocolPeer {
     /// The names under which the catalog knows the server's directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
 
-    /// The volumes of which the server has a replica or a shard, unordered.
+    /// The volumes of which the server has a replica or a shard, ascending.
     var involvedVolumes: [VolumeID] {
-        volumes.keys
-            + shards.volumes.union(unconvertedShards.volumes.keys).filter { !volumes.contains($0) }
+        let withShards = shards.volumes.union(unconvertedShards.volumes.keys)
+        return (volumes.keys + withShards.filter { !volumes.contains($0) }).sorted()
     }
 
     /// The server's addresses for lookup responses.
@@ -159,10 +146,12 @@ package struct ServerNode: ProtocolPeer {
                 server: key, url: url, publicURL: publicURL, dataCenter: dataCenter,
                 grpcPort: grpcPort)
         }
-        areFactsStale =
-            areFactsStale || changed || disks != server.disks || hostID != server.hostID
-            || level != heartbeat.level || hasObjectStore != server.hasObjectStore
-            || !heartbeat.paths.isEmpty && paths != heartbeat.paths
+        let hasNewDisks =
+            disks != server.disks || (!heartbeat.paths.isEmpty && paths != heartbeat.paths)
+        let hasNewAbilities = level != heartbeat.level || hasObjectStore != server.hasObjectStore
+        if changed || hasNewDisks || hasNewAbilities || hostID != server.hostID {
+            areFactsStale = true
+        }
         level = heartbeat.level
         silentSeconds = 0
         directories = server.directories
@@ -171,19 +160,14 @@ package struct ServerNode: ProtocolPeer {
         hasObjectStore = server.hasObjectStore
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
-        if let reported = heartbeat.problems { problems = reported }
-        if let hashes = heartbeat.keyHashes { keyHashes = hashes }
-        security = heartbeat.security ?? security
-        savedRecords = heartbeat.savedRecords ?? savedRecords
-        clock = heartbeat.clock ?? clock
-        if let reported = heartbeat.peerFailures, reported != peerFailures {
-            peerFailures = reported
-            areFactsStale = true
+        if let reported = heartbeat.condition {
+            if reported.peerFailures != condition.peerFailures { areFactsStale = true }
+            condition = reported
         }
-        if let flag = heartbeat.isInMaintenance { isInMaintenance = flag }
-        if let ids = heartbeat.closed { closed = ids.intersection(directories) }
         if let count = heartbeat.listedCount {
-            isLeaving = heartbeat.isStopping || count == 0 && heartbeat.maxVolumes.isEmpty
+            // SeaweedFS announces its stop with an empty list and no slots.
+            let hasWithdrawn = count == 0 && heartbeat.maxVolumes.isEmpty
+            isLeaving = heartbeat.isStopping || hasWithdrawn
         }
         if !heartbeat.paths.isEmpty { paths = heartbeat.paths }
         if !heartbeat.maxVolumes.isEmpty { setSlots(heartbeat.maxVolumes) }
@@ -235,7 +219,7 @@ package struct ServerNode: ProtocolPeer {
             location: Location(dataCenter: dataCenter, rack: rack), host: hostID,
             directories: disks.isEmpty ? [(id, "")] : usable,
             diskTypes: maxVolumes.keys.sorted(), level: level,
-            isSilent: isSilent, peerFailures: peerFailures,
+            isSilent: isSilent, peerFailures: condition.peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
                 rooms[$0]?.isNearlyFull == true ? $1 : nil
             }, hasObjectStore: hasObjectStore)
@@ -245,7 +229,7 @@ package struct ServerNode: ProtocolPeer {
 
     /// Returns the number of free slots after reservations; never negative.
     package func free(_ diskType: String) -> Int {
-        if isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
+        if condition.isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         if shards.count >= ServerNode.shardPlacementLimit { return 0 }
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
@@ -268,7 +252,7 @@ package struct ServerNode: ProtocolPeer {
         capacity.freeVolumes = free(diskType)
         capacity.usedBytes = (usedBytes[diskType] ?? 0) &+ shardUsage(diskType).bytes
         capacity.freeBytes = diskSpace[diskType]?.free
-        capacity.isClosed = isInMaintenance || isDrained
+        capacity.isClosed = condition.isInMaintenance || isDrained
         return capacity
     }
 
@@ -311,7 +295,7 @@ package struct ServerNode: ProtocolPeer {
 
     /// Returns the disks that have the space for a new volume, and may get one.
     func roomyDisks(_ diskType: String) -> [DiskRoom] {
-        guard !isInMaintenance, !isDrained else { return [] }
+        guard !condition.isInMaintenance, !isDrained else { return [] }
         return diskRooms(diskType).filter { $0.space.isOpen && !$0.space.isNearlyFull }
     }
 
@@ -349,7 +333,7 @@ package struct ServerNode: ProtocolPeer {
         var text = "\(url) has \(takenSlots(diskType)) of \(most) \(shown) volumes"
         if shards.count > 0 { text += ", counting its \(Quantity.count(shards.count, "shard"))" }
         if let making = pending[diskType], making > 0 { text += " and \(making) being created" }
-        if most > 0, takenSlots(diskType) >= most, problems.isEmpty, !isDrained {
+        if most > 0, takenSlots(diskType) >= most, condition.problems.isEmpty, !isDrained {
             text += " (the limit of its -max)"
         }
         if volumes.count >= ServerNode.placementLimit
@@ -357,12 +341,12 @@ package struct ServerNode: ProtocolPeer {
         {
             text += ", the most for one server"
         }
-        if isInMaintenance { text += ", it is in maintenance" }
+        if condition.isInMaintenance { text += ", it is in maintenance" }
         if isDrained { text += ", it is being drained" }
         if isLeaving { text += ", it is stopping" }
         if isSilent { text += ", it is not responding" }
         if avoidedUntil != nil { text += ", it failed recently: \(avoidedFor)" }
-        for (directory, problem) in problems.texts.sorted(by: { $0.key < $1.key }) {
+        for (directory, problem) in condition.problems.texts.sorted(by: { $0.key < $1.key }) {
             text += ", \(directory): \(problem)"
         }
         return text
@@ -380,7 +364,7 @@ package struct ServerNode: ProtocolPeer {
         else { return nil }
         return ObservedReplica(
             server: facts, directory: directory, info: reported.info, status: reported.status,
-            isNew: reported.isNew, isHeld: held.contains(id),
+            isNew: reported.isNew, isHeld: condition.heldVolumes.contains(id),
             isMarkedReadOnly: isMarkedReadOnly(reported))
     }
 

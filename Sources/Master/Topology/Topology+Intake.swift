@@ -18,7 +18,7 @@ extension Topology {
             let stated =
                 own.firstWrite > 0 ? Int64(clamping: own.firstWrite) : member.info.modifiedAtSecond
             let lead = servers.index(forKey: member.server.key).map {
-                servers.values[$0].clock.lead
+                servers.values[$0].condition.clock.lead
             }
             let (shifted, overflow) = stated.subtractingReportingOverflow(lead ?? 0)
             let first = stated > 0 && !overflow ? min(now, UInt64(max(1, shifted))) : now

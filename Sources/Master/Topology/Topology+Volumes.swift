@@ -73,7 +73,7 @@ extension Topology {
         }
         for member in memberDirectories(of: id) ?? [] {
             guard let server = server(at: member.url), !server.isLeaving,
-                server.problems.contains(where: {
+                server.condition.problems.contains(where: {
                     $0.kind == .failed && $0.directory == member.path
                 })
             else { continue }

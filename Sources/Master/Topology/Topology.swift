@@ -95,11 +95,11 @@ package struct Topology {
     /// Discards all servers and volumes, keeping their locations in ``previousLocations``.
     ///
     /// Server keys are never reused, so a stale key cannot resolve to another server.
-    mutating func reset(to state: MasterState) {
+    mutating func reset(to state: MasterState, at instant: ContinuousClock.Instant) {
         var empty = Topology(volumeSizeLimit: volumeSizeLimit, acceptedVolumeID: state.maxVolumeID)
         empty.nextServerKey = nextServerKey
         empty.now = now
-        previousLocations.begin(now: .now)
+        previousLocations.begin(now: instant)
         for change in changes.take() { announcedLocations.take(change) }
         previousLocations.replace(servers.values.map(\.url), with: announcedLocations)
         empty.previousLocations = previousLocations
@@ -135,7 +135,7 @@ package struct Topology {
         case .middle, .last:
             guard let known, !isFirst else { throw .replaced(server: heartbeat.server.url) }
             guard case .middle = heartbeat.part else { break }
-            return takeReplicas(heartbeat, at: known, isFirst: false, updatesAll: false)
+            return takeReplicas(heartbeat, at: known, isFirst: false)
         }
         for key in try checkIdentity(heartbeat.server, on: link.connection) { disconnect(key) }
         // Replicas refer to directories by index. If the directories changed, remove the server
@@ -150,6 +150,7 @@ package struct Topology {
         guard let index = servers.index(forKey: key) else { return }
         let location = servers.values[index].location
         let shards = servers.values[index].unconvertedShards.volumes
+        let held = servers.values[index].condition.heldVolumes
 
         let hasMoved = servers.values[index].update(heartbeat)
         let drains = activeDrains(servers.values[index])
@@ -160,14 +161,20 @@ package struct Topology {
             relocate(key, from: location)
         }
         let hasNewFacts = updateFacts(of: key)
-        takeReplicas(heartbeat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved)
+        takeReplicas(
+            heartbeat, at: index, isFirst: isFirst, updatesAll: hasNewFacts || hasMoved,
+            updating: held.symmetricDifference(servers.values[index].condition.heldVolumes))
         setUnconvertedShards(
             of: key, from: (location, shards),
             to: (servers.values[index].location, servers.values[index].unconvertedShards.volumes))
     }
 
+    /// Applies the volumes and shards of a heartbeat, and updates the volumes that have changed.
+    ///
+    /// The volumes in `others` are updated too, and with `updatesAll` all of the server's.
     private mutating func takeReplicas(
-        _ heartbeat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool
+        _ heartbeat: Heartbeat, at position: Int, isFirst: Bool, updatesAll: Bool = false,
+        updating others: Set<VolumeID> = []
     ) {
         let key = servers.values[position].key
         let count = servers.values[position].volumes.count
@@ -175,6 +182,7 @@ package struct Topology {
             heartbeat, isFirst: isFirst, isCatalogEnabled: catalog.isEnabled)
         replicaCount += servers.values[position].volumes.count - count
         changed.significant.formUnion(takeShards(heartbeat, at: position))
+        changed.significant.formUnion(others)
         var ids = changed.significant.sorted()
         for id in ids where servers.values[position].volumes.contains(id) {
             indexReplicas(id, adding: key)
@@ -222,7 +230,7 @@ package struct Topology {
     /// Returns `nil` if the server has sent a heartbeat in the meantime.
     mutating func noteSilence(of key: ServerKey) -> String? {
         guard updateFacts(of: key) else { return nil }
-        updateSoon(servers[key]?.involvedVolumes.sorted() ?? [])
+        updateSoon(servers[key]?.involvedVolumes ?? [])
         return servers[key]?.url
     }
 
@@ -271,6 +279,14 @@ package struct Topology {
     /// Returns the checksum of the replicas recorded for a server; see ``ServerNode/digest``.
     func digest(of id: String) -> UInt64? {
         serverKey(id).flatMap(servers.index(forKey:)).map { servers.values[$0].digest }
+    }
+
+    /// Returns whether a heartbeat that has been applied left the leader with the server's list.
+    ///
+    /// A mismatch after a full list is ignored, because resending the list would not fix it.
+    func isInSync(after heartbeat: Heartbeat) -> Bool {
+        guard heartbeat.volumes == nil, let reported = heartbeat.digest else { return true }
+        return reported == digest(of: heartbeat.server.id)
     }
 
     /// Returns a number that changes whenever a repeated volume list would change something.

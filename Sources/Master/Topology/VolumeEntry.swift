@@ -27,7 +27,24 @@ package struct VolumeEntry {
     package internal(set) var reason: UnwritableReason?
 }
 
+extension CatalogChange {
+    /// The volume whose row the change writes or drops.
+    var volume: VolumeID? {
+        switch self {
+        case .put(let row): row.id
+        case .drop(let id, _): id
+        case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
+        }
+    }
+}
+
 extension Topology {
+    /// Updates the volumes that are affected by changes which ``catalog`` already has.
+    mutating func noteCommitted(_ changes: [CatalogChange]) {
+        update(changes.compactMap(\.volume))
+        for case .replaceRule(let old, let new) in changes { noteChange(from: old, to: new) }
+    }
+
     /// Recomputes the entries of volumes, and queues the volumes for a check by the scheduler.
     mutating func update(_ ids: [VolumeID]) {
         for id in ids {

@@ -15,16 +15,3 @@ extension StatedTime {
         self.init(wall: second, trusted: second, bootID: 0)
     }
 }
-
-extension ClockStatus {
-    /// The largest difference that is accepted from a server, so that sums cannot overflow.
-    private static let limit: Int64 = 1 << 40
-
-    /// Reads the status in a heartbeat.
-    package init(_ message: MasterPb_Heartbeat) {
-        self.init()
-        lead = min(max(message.clockLeadSeconds, -Self.limit), Self.limit)
-        jump = min(max(message.clockJumpSeconds, 0), Self.limit)
-        isIndependent = message.isClockIndependent
-    }
-}

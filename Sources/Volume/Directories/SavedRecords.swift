@@ -14,7 +14,7 @@ final class SavedRecords: Sendable {
     /// The files for a heartbeat; those beyond its limit appear once others have been removed.
     var reported: [String: VolumeID] {
         let all = found.withLock { $0 }.sorted { $0.key < $1.key }.flatMap(\.value)
-        return Dictionary(all.prefix(ServerReport.savedRecordLimit).map { ($0, $1) }) { $1 }
+        return Dictionary(all.prefix(ServerCondition.savedRecordLimit).map { ($0, $1) }) { $1 }
     }
 
     /// Lists a directory again, and returns whether the result has changed; blocks.

@@ -118,9 +118,6 @@ extension VolumeService {
             volumes.update(now: now)
             return volumes
         }
-        let damage = knownDamage.problems(
-            of: volumes.damaged.sorted().compactMap { store.volume($0) })
-        let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
         let types = configuration.store.directories.map(\.diskType)
         var slots = zip(types, limits).map {
             DirectorySlots(diskType: $0, maxVolumes: $1)
@@ -135,21 +132,14 @@ extension VolumeService {
             grpcPort: configuration.grpcPort > 0 ? configuration.grpcPort : port + 10_000,
             dataCenter: configuration.dataCenter, rack: configuration.rack,
             directorySlots: slots, volumes: [])
-        report.problems = store.problems
-        for texts in [damage, findings ?? [:]] {
-            report.problems += [DirectoryProblem](.damaged, texts)
-        }
+        report.condition = condition(of: volumes, closed: closed)
         report.directoryIDs = store.directoryIDs
         report.directoryPaths = configuration.store.directories.map(\.path)
-        report.closedDirectories = closed
         report.openingVolumes = opening
-        report.heldVolumes = volumes.held.sorted()
         report.diskSpace = diskSpace(statuses, closed: closed)
         report.hostID = configuration.hostID
         report.rooms = rooms(statuses, closed: closed)
         report.hasObjectStore = configuration.objectStore?.isConfigured == true
-        report.isInMaintenance = serverState.value.maintenance
-        report.stateVersion = serverState.value.version
         report.replicas = volumes.replicas
         report.absences = volumes.absences
         for id in expiredVolumes.recentlyDeleted(now: now.seconds) where report.replicas[id] == nil
@@ -159,17 +149,34 @@ extension VolumeService {
         report.level = .current
         report.shards = storedShards
         report.unconvertedShards = unconverted.host.entries
-        report.peerFailures = replicas.peerFailures
-        report.keyHashes = KeyHashes(
+        report.site = replicas.site.obeyed
+        return report
+    }
+
+    private func condition(of volumes: ReportedVolumes, closed: Set<String>) -> ServerCondition {
+        let damage = knownDamage.problems(
+            of: volumes.damaged.sorted().compactMap { store.volume($0) })
+        let findings = state.withLock { $0.heartbeatSender }?.findings.withLock { $0 }
+        let serverState = serverState.value
+        var condition = ServerCondition()
+        condition.problems = store.problems
+        for texts in [damage, findings ?? [:]] {
+            condition.problems += [DirectoryProblem](.damaged, texts)
+        }
+        condition.closedDirectories = closed
+        condition.heldVolumes = volumes.held
+        condition.isInMaintenance = serverState.maintenance
+        condition.maintenanceVersion = serverState.version
+        condition.peerFailures = replicas.peerFailures
+        condition.keyHashes = KeyHashes(
             write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
-        report.security = SecurityStatus(
+        condition.security = SecurityStatus(
             hasFailedReload: configuration.access.hasFailedReload,
             hasExpiringCertificate: configuration.access.hasExpiringCertificate,
             takesPublicUploads: policy.takesPublicUploads)
-        report.savedRecords = savedRecords.reported
-        report.clock = clockWatch.status
-        report.site = replicas.site.obeyed
-        return report
+        condition.clock = clockWatch.status
+        condition.savedRecords = savedRecords.reported
+        return condition
     }
 
     private func rooms(_ statuses: [DirectoryStatus], closed: Set<String>) -> [DirectoryRoom] {

@@ -39,7 +39,7 @@ import WireMessages
         $0.ip = "a"
         $0.port = 1
         $0.maxVolumeCounts = ["": 1000]
-        $0.volumes = (1...60).map { id in
+        $0.volumes = (VolumeID(1)...60).map { id in
             .with {
                 $0.id = id
                 $0.collection = String(repeating: "c", count: 100)

@@ -19,7 +19,7 @@ import WireMessages
             var message = MasterPb_Heartbeat()
             var report = server.report
             message.reportedProblems = [DirectoryProblem(kind, in: "/data", text)]
-            report.problems = message.reportedProblems
+            report.condition.problems = message.reportedProblems
             try await core.report(report, from: server)
             for path in ["", "/data"] {
                 let state = try await core.startDrain("a:1", path).state
@@ -33,7 +33,9 @@ import WireMessages
         let core = try await makeCore()
         let server = FakeServer("a:1")
         var report = server.report
-        report.problems = [DirectoryProblem(.undeleted, in: "/data", "read-only", volumes: [3])]
+        report.condition.problems = [
+            DirectoryProblem(.undeleted, in: "/data", "read-only", volumes: [3])
+        ]
         for (id, state) in [(3, .done), (4, .stuck)] as [(VolumeID, DrainState)] {
             report.absences[id] = .failed
             try await core.report(report, from: server)

@@ -86,6 +86,6 @@ import WireMessages
                 $0.port = 8080
                 $0.state = .with { $0.maintenance = true }
             })
-        #expect(state?.server == full.server && state?.isInMaintenance == true)
+        #expect(state?.server == full.server && state?.condition?.isInMaintenance == true)
     }
 }

@@ -73,7 +73,7 @@ final class FakeServer: VolumeServerPeer {
                 DirectorySlots(diskType: $0, maxVolumes: $1)
             },
             volumes: state.volumes.values.sorted { $0.id < $1.id })
-        report.heldVolumes = state.held.sorted()
+        report.condition.heldVolumes = state.held
         report.directoryPaths = slots.keys.sorted().map { "/data\($0)" }
         report.directoryIDs = slots.keys.sorted().map { "\(id)\($0)" }
         report.diskSpace = state.space

@@ -79,15 +79,13 @@ extension Heartbeat {
                 grpcPort: report.grpcPort, dataCenter: report.dataCenter, rack: report.rack,
                 directories: Set(report.directoryIDs.filter { !$0.isEmpty }),
                 disks: report.directoryIDs))
-        held = Set(report.heldVolumes)
-        closed = report.closedDirectories
+        condition = report.condition
         paths = report.directoryPaths
         maxVolumes = report.maxVolumes
         for (number, slots) in report.directorySlots.enumerated() {
             directorySlots[UInt32(number)] = slots
         }
         volumes = report.volumes
-        problems = report.problems
         diskSpace = report.diskSpace
         level = report.level
         statuses = report.statuses

@@ -169,7 +169,7 @@ import ReplicaControl
         let servers = (0..<2).map { FakeServer("s\($0):1", slots: ["": 9]) }
         for server in servers { try await core.report(server.report, from: server) }
         var heartbeat = Heartbeat(servers[0].report)
-        heartbeat.isInMaintenance = true
+        heartbeat.condition?.isInMaintenance = true
         let link = ServerLink(servers[0])
         try await core.take(heartbeat, from: link)
         let report = await core.volumeCreator.grow(GrowthPlan(layout: LayoutKey(), volumes: 5)) {}

@@ -303,7 +303,8 @@ import Testing
             var heartbeat = Heartbeat(server.report)
             heartbeat.topologyID = topologyID
             heartbeat.maxVolumes = ["": slots]
-            heartbeat.problems = slots == 0 ? [.init(.unwritable, in: "/d", "disk full")] : []
+            heartbeat.condition?.problems =
+                slots == 0 ? [.init(.unwritable, in: "/d", "disk full")] : []
             try topology.take(
                 heartbeat, from: ServerLink(connection: connection, peer: server))
         }

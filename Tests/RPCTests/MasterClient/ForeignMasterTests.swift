@@ -66,7 +66,7 @@ import WireMessages
         }
         var hearing = Hearing(pair.master)
         var empty = report([])
-        empty.problems = []
+        empty.condition.problems = []
         let shard = ShardID(volume: 1, encoding: 1, number: 0)
         if hasShard { empty.shards[shard] = ShardStatus(shard) }
         empty.level = .directives

@@ -57,6 +57,6 @@ func report(_ volumes: [VolumeInfo], maxVolumes: Int = 8) -> ServerReport {
         directorySlots: [3, maxVolumes - 3].map {
             DirectorySlots(diskType: "", maxVolumes: $0)
         }, volumes: volumes)
-    report.problems = [DirectoryProblem(.unwritable, in: "/d", "full")]
+    report.condition.problems = [DirectoryProblem(.unwritable, in: "/d", "full")]
     return report
 }

@@ -28,11 +28,11 @@ import ReplicaControl
             #expect(try await server.send("GET", "/9,01637037d6").status >= 500)
             master.places.withLock { $0 = ["other:1", service.url] }
             await service.checkMissingVolumes()
-            let problem = service.makeReport().problems.texts[server.directory]
+            let problem = service.makeReport().condition.problems.texts[server.directory]
             #expect(problem?.hasPrefix("volumes 9 were in this directory") == true)
             master.places.withLock { $0 = ["other:1", "other:2"] }
             await service.checkMissingVolumes()
-            #expect(service.makeReport().problems.texts.isEmpty)
+            #expect(service.makeReport().condition.problems.texts.isEmpty)
         }
     }
 

@@ -69,8 +69,9 @@ import ReplicaControl
 
     @Test func aStalledDirectoryIsReportedRefusesAndRecovers() async throws {
         try await run(timeout: .seconds(2)) { server, stalled in
-            let report = await master.report { $0.problems.texts[stalled] != nil }
-            #expect(report?.problems.texts[stalled]?.contains("has not responded") == true)
+            let report = await master.report { $0.condition.problems.texts[stalled] != nil }
+            #expect(
+                report?.condition.problems.texts[stalled]?.contains("has not responded") == true)
             #expect(report?.volumes.first { $0.id == 4 }?.isReadOnly == true)
             for method in ["GET", "DELETE", "PUT"] {
                 let response = try await server.send(method, "/4,01637037d6", body: [])
@@ -78,7 +79,7 @@ import ReplicaControl
             }
             try await VolumePeer(service: server.service).deleteVolume(3)
             disk.stall(nil)
-            _ = await master.report { $0.problems.texts[stalled] == nil }
+            _ = await master.report { $0.condition.problems.texts[stalled] == nil }
             #expect(try await server.send("GET", "/4,01637037d6").status == 200)
             #expect(try await server.post("/4,02637037d6", [2]).status == 201)
         }
@@ -87,7 +88,7 @@ import ReplicaControl
     @Test func aStallFailsChecksAndMountsThatNeedTheDirectory() async throws {
         try await run(timeout: .seconds(2)) { server, stalled in
             let store = server.service.store
-            _ = await master.report { $0.problems.texts[stalled] != nil }
+            _ = await master.report { $0.condition.problems.texts[stalled] != nil }
             let outcome = await server.service.writePath.submit(
                 Mutation(.check, try FileID("4,01637037d6")))
             guard case .failure(.busy(let reason)) = outcome else {
@@ -195,7 +196,7 @@ import ReplicaControl
 
     @Test func aStopLeavesAStalledDirectoryBehind() async throws {
         try await run(timeout: .seconds(2)) { server, stalled in
-            _ = await master.report { $0.problems.texts[stalled] != nil }
+            _ = await master.report { $0.condition.problems.texts[stalled] != nil }
             await server.service.shutdown(grace: .zero)
             #expect(server.service.store.abandonedDirectories == [stalled])
         }

@@ -79,7 +79,7 @@ import WireMessages
             let copied = try await MovingTests.copy(from: source, to: target)
             let volume = try #require(target.fixture.service.store.volume(3))
             #expect(volume.hold == .waiting)
-            #expect(target.fixture.service.makeReport().heldVolumes == [3])
+            #expect(target.fixture.service.makeReport().condition.heldVolumes == [3])
             var offset = UInt64(copied.processedBytes)
             let revision = copied.compactionRevision
             #expect(offset == source.fixture.service.store.volume(3)?.info.size)

@@ -98,7 +98,7 @@ import WireMessages
             #expect(begun.maintenance && begun.version == 1)
             let told = try await remote.call { try await $0.unary(Pb.getState, .init()).state }
             #expect(told == begun)
-            #expect(remote.fixture.service.makeReport().isInMaintenance)
+            #expect(remote.fixture.service.makeReport().condition.isInMaintenance)
             let url = remote.fixture.service.url
             let calls: [@Sendable (RPCClient) async throws -> Void] = [
                 { _ = try await $0.unary(Pb.allocateVolume, .with { $0.volumeID = 9 }) },

@@ -32,9 +32,9 @@ import ReplicaControl
             for _ in 0..<2 {
                 #expect(try await server.send("GET", Self.path, headers).status == 500)
             }
-            #expect(!server.service.makeReport().problems.texts.isEmpty)
+            #expect(!server.service.makeReport().condition.problems.texts.isEmpty)
             #expect(try await server.post(Self.path, Self.data, filename: "a.png").status == 201)
-            #expect(server.service.makeReport().problems.texts.isEmpty)
+            #expect(server.service.makeReport().condition.problems.texts.isEmpty)
             #expect(try await server.send("GET", Self.path).body == Self.data)
         }
     }

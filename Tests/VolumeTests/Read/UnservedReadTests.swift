@@ -34,7 +34,7 @@ struct UnservedReadTests {
             #expect(deleted.status == 500 && deleted.text.contains("tier.download"))
             let status = try await server.send("GET", "/status")
             #expect(status.text.contains(#""UnservedVolumes":[{"Id":40,"Collection":"cold","#))
-            let problems = server.service.makeReport().problems.texts
+            let problems = server.service.makeReport().condition.problems.texts
             #expect(
                 problems[server.directory]?.hasSuffix("tier: volumes 40") == true, "\(problems)")
             let page = try await server.send("GET", "/ui/index.html")

@@ -112,7 +112,7 @@ import ReplicaControl
             #expect(try await server.post("/3,01637037d6", [1, 2]).status == 201)
             #expect(server.files.contains(HintFile.name))
             let report = await master.report { $0.volumes.map(\.id) == [3] }
-            #expect(report?.problems.texts.keys.sorted() == [bad])
+            #expect(report?.condition.problems.texts.keys.sorted() == [bad])
             #expect(report?.maxVolumes == ["": 8])
             let status = try await server.send("GET", "/status").text
             #expect(status.contains(#""problem":"not used, and its volumes are not served: "#))
@@ -135,7 +135,7 @@ import ReplicaControl
             let reason = "disk of \(server.directory) has 9 MiB free, below freeSpaceFloor=10MiB: "
             #expect(low?.volumes.first?.readOnlyReason?.hasPrefix(reason) == true)
             #expect(low?.volumes.first?.readOnlyCanDelete == true)
-            #expect(low?.problems.texts[server.directory]?.hasPrefix(reason) == true)
+            #expect(low?.condition.problems.texts[server.directory]?.hasPrefix(reason) == true)
             let refused = try await server.send(
                 "PUT", "/3,02637037d6", [("Content-Length", "100000000")])
             #expect(refused.status == 500)

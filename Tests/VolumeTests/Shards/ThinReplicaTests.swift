@@ -85,7 +85,7 @@ import WireMessages
             #expect(try await server.post("/\(small)", [2]).status == 201)
             #expect(try await server.send("GET", "/\(small)").body == [2])
             #expect(try fixture.cluster.status(0).damagedFiles == 0)
-            #expect(server.service.makeReport().problems.texts.isEmpty)
+            #expect(server.service.makeReport().condition.problems.texts.isEmpty)
         }
     }
 

@@ -59,7 +59,7 @@ struct PageTests {
             }
             #expect(try await page(server).contains("At least 1 file is damaged on this server"))
             #expect(
-                Array(server.service.makeReport().problems.texts.values)
+                Array(server.service.makeReport().condition.problems.texts.values)
                     == ["volume 3 has at least 1 damaged file (3,01637037d6)"])
         }
     }
@@ -80,7 +80,7 @@ struct PageTests {
             let told = try await page(server)
             #expect(told.contains("<h2>1 file is damaged on this server</h2>"))
             #expect(told.contains("found &lt;noise&gt;</li>"))
-            let problems = server.service.makeReport().problems.texts
+            let problems = server.service.makeReport().condition.problems.texts
             #expect(
                 problems == [
                     "volumes in \(server.directory)": "volume 3 has 1 damaged file (3,01637037d6)"
@@ -90,11 +90,11 @@ struct PageTests {
                     FileID(volume: 3, key: 1, cookie: cookie),
                     NeedleError.damaged(3, offset: 8, expected: "a needle", found: "noise"))
                 #expect(
-                    Array(server.service.makeReport().problems.texts.values)
+                    Array(server.service.makeReport().condition.problems.texts.values)
                         == ["volume 3 has 1 damaged file (\(name))"])
             }
             try await VolumePeer(service: server.service).deleteVolume(3)
-            #expect(server.service.makeReport().problems.texts.isEmpty)
+            #expect(server.service.makeReport().condition.problems.texts.isEmpty)
             #expect(try await !page(server).contains("damaged on this server"))
         }
     }
@@ -113,7 +113,7 @@ struct PageTests {
             #expect(
                 page.contains("<li>volume 8: ") && page.contains("<li>&lt;nobody&gt; is there</li>")
             )
-            let problem = server.service.makeReport().problems.texts[
+            let problem = server.service.makeReport().condition.problems.texts[
                 "volumes in \(server.directory)"]
             #expect(problem?.hasPrefix("volume 8 is unavailable: ") == true, "\(problem ?? "")")
         }

@@ -15,10 +15,10 @@ import Testing
             disk.refusesRemoval.store(true, ordering: .relaxed)
             #expect(throws: NeedleError.self) { try service.store.deleteReplica(3) }
             disk.refusesRemoval.store(false, ordering: .relaxed)
-            let problems = service.makeReport().problems
+            let problems = service.makeReport().condition.problems
             #expect(problems.map(\.kind) == [.undeleted] && problems.first?.volumes == [3])
             try service.store.mount(3)
-            #expect(service.makeReport().problems.isEmpty)
+            #expect(service.makeReport().condition.problems.isEmpty)
         }
     }
 }

@@ -1,6 +1,7 @@
 import Cluster
 import Master
 import Model
+import ReplicaControl
 import Pages
 
 extension Advice {
@@ -8,8 +9,10 @@ extension Advice {
     var savedRecords: HealthIssue? {
         guard only == nil else { return nil }
         let lines = view.topology.sortedServers.flatMap { server in
-            server.savedRecords.filter { ReplicaSet($0.value, in: view.topology)?.isLive != true }
-                .keys.sorted().map { "\(server.url): \($0)" }
+            server.condition.savedRecords.filter {
+                ReplicaSet($0.value, in: view.topology)?.isLive != true
+            }
+            .keys.sorted().map { "\(server.url): \($0)" }
         }
         guard !lines.isEmpty else { return nil }
         return HealthIssue(

@@ -60,7 +60,7 @@ extension Advice {
 
     private var closedToBrowsers: HealthIssue? {
         let servers = view.topology.sortedServers
-        let closed = servers.filter { !$0.security.takesPublicUploads }
+        let closed = servers.filter { !$0.condition.security.takesPublicUploads }
         guard !closed.isEmpty, closed.count < servers.count else { return nil }
         return HealthIssue(
             .attention, "Only some volume servers take uploads from browsers",
@@ -97,7 +97,7 @@ extension Advice {
 
     private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {
         view.topology.sortedServers.flatMap { server in
-            server.problems.filter(isWanted).texts.sorted { $0.key < $1.key }
+            server.condition.problems.filter(isWanted).texts.sorted { $0.key < $1.key }
                 .map { "\(server.url), \($0): \($1)" }
         }
     }
@@ -117,7 +117,7 @@ extension Advice {
         var lines = problems(where: \.isOfVolumes)
         let told = Set(
             view.topology.servers.values.filter {
-                $0.problems.contains(where: \.isOfVolumes)
+                $0.condition.problems.contains(where: \.isOfVolumes)
             }.map(\.url))
         for kind in [VolumeIssue.Kind.damaged, .incomplete] {
             for case let found in replicas(kind) where !told.contains(found.url) {
@@ -184,7 +184,7 @@ extension Advice {
     private var directories: HealthIssue? {
         var lines: [String] = []
         for server in view.topology.sortedServers {
-            let shown = server.problems.filter {
+            let shown = server.condition.problems.filter {
                 guard $0.kind == .missing else {
                     return !$0.isOfVolumes && ![.duplicates, .failed].contains($0.kind)
                 }
@@ -209,7 +209,8 @@ extension Advice {
     }
 
     private var fullDisks: HealthIssue? {
-        let lines = view.topology.sortedServers.filter(\.problems.isEmpty).flatMap { server in
+        let lines = view.topology.sortedServers.filter(\.condition.problems.isEmpty).flatMap {
+            server in
             server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
                 .sorted { $0.key < $1.key }.map { type, space in
                     "\(server.url) has \(Quantity.size(space.free)) of "

@@ -81,7 +81,7 @@ extension Advice {
                     + forget.sentence("Without a backup, give them up"))
         }
         let incomplete = view.topology.sortedServers.filter {
-            $0.problems.contains { $0.kind == .unusable }
+            $0.condition.problems.contains { $0.kind == .unusable }
         }
         if !hopeless.isEmpty, !incomplete.isEmpty {
             options.append(
@@ -283,7 +283,7 @@ extension Advice {
 
     private var unwritable: HealthIssue? {
         // Skip causes that are already reported for the server, such as a full disk.
-        let told = Set(view.topology.servers.values.flatMap(\.problems).map(\.text))
+        let told = Set(view.topology.servers.values.flatMap(\.condition.problems).map(\.text))
         var reasons: [(id: VolumeID, reason: String)] = []
         for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
             guard let info = issue.directory.flatMap(volume.set.replica(in:))?.info else {

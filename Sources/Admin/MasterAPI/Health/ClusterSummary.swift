@@ -73,9 +73,9 @@ extension ServerNode {
     var state: NodeState {
         if isSilent { return .unresponsive }
         if isLeaving { return .stopping }
-        if isInMaintenance { return .maintenance }
+        if condition.isInMaintenance { return .maintenance }
         if isDrained { return .draining }
-        if !problems.isEmpty { return .attention }
+        if !condition.problems.isEmpty { return .attention }
         return slots.free == 0 ? .noSlots : .up
     }
 }

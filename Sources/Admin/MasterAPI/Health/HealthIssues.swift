@@ -67,7 +67,8 @@ struct HealthIssues {
             (core.configuration.access.hasFailedReload ? [core.advertised] : [])
             + core.followers.reports.filter(\.security.hasFailedReload).map(\.address)
         let servers =
-            view.leader?.view.topology.sortedServers.filter(\.security.hasFailedReload) ?? []
+            view.leader?.view.topology.sortedServers.filter(\.condition.security.hasFailedReload)
+            ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
         return all.isEmpty ? [] : [.failedReload(on: all)]
     }
@@ -75,7 +76,8 @@ struct HealthIssues {
     private func expiringCertificates(_ view: ClusterView) -> [HealthIssue] {
         let own = core.configuration.access.hasExpiringCertificate ? [core.advertised] : []
         let servers =
-            view.leader?.view.topology.sortedServers.filter(\.security.hasExpiringCertificate) ?? []
+            view.leader?.view.topology.sortedServers.filter(
+                \.condition.security.hasExpiringCertificate) ?? []
         let all =
             own + core.followers.reports.filter(\.security.hasExpiringCertificate).map(\.address)
             + servers.map(\.url)

@@ -47,9 +47,9 @@ struct DirectoryStatus {
         json.field("EcShards", server.shards.count + server.unconvertedShards.count)
         json.field("Max", server.slots.max)
         json.field("VolumeIds", DirectoryStatus.ranges(ids))
-        guard !server.problems.isEmpty else { return }
+        guard !server.condition.problems.isEmpty else { return }
         json.object("Problems") {
-            for (directory, problem) in server.problems.texts.sorted(by: <) {
+            for (directory, problem) in server.condition.problems.texts.sorted(by: <) {
                 $0.field(directory, problem)
             }
         }

@@ -21,8 +21,7 @@ public struct ServerReport: Sendable, Equatable {
     public var directorySlots: [DirectorySlots]
     /// The volumes that the server is serving.
     package var replicas = ReplicaTable()
-    /// Why data directories accept no new volumes, or cannot serve all of their volumes.
-    package var problems: [DirectoryProblem] = []
+    package var condition = ServerCondition()
     /// The total and free bytes by disk type; empty if unknown.
     public var diskSpace: [String: DiskSpace] = [:]
     /// The persistent id of each data directory, in the order of ``directorySlots``.
@@ -33,16 +32,6 @@ public struct ServerReport: Sendable, Equatable {
     public var directoryPaths: [String] = []
     /// The volumes that are on disk but are not served yet.
     public var openingVolumes: [VolumeID] = []
-    /// The volumes whose writes are paused until a move ends.
-    public var heldVolumes: [VolumeID] = []
-    /// The ids of the directories that accept no new volumes because the leader is draining them.
-    ///
-    /// This confirms ``ReportReply/closedDirectories``.
-    public var closedDirectories: Set<String> = []
-    /// Whether the server is in maintenance mode, in which it accepts no new volumes.
-    public var isInMaintenance = false
-    /// The number of times that an operator has changed ``isInMaintenance``.
-    public var stateVersion: UInt32 = 0
     package var level = ProtocolLevel.basic
     /// The name of the server's machine; empty if the host of ``url`` names it.
     package var hostID = ""
@@ -53,15 +42,6 @@ public struct ServerReport: Sendable, Equatable {
     package var unconvertedShards: [UnconvertedShardEntry] = []
     /// Why each volume that is or was on the server is missing from ``volumes``.
     package var absences: [VolumeID: Absence] = [:]
-    /// Why the server cannot replicate writes to other servers, by their `host:port`.
-    package var peerFailures: [String: String] = [:]
-    package var keyHashes = KeyHashes()
-    package var security = SecurityStatus()
-    /// The volumes of the `.torn-*` and `.displaced-*` files that lie beside no data file, by path.
-    package var savedRecords: [String: VolumeID] = [:]
-    /// The maximum number of ``savedRecords``.
-    package static let savedRecordLimit = 1024
-    package var clock = ClockStatus()
     package var requests: RequestCounts?
     package var site = SiteState()
 
