@@ -230,9 +230,10 @@ let package = Package(
         .testTarget(
             name: "ClusterSimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Mirror",
-                "Model",
-                "Needles", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
+                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Master",
+                "MasterClient", "MasterSupport", "Mirror", "Model", "Needles", "PeerCalls",
+                "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
+                "WireMessages",
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests("DigestsTests", ["Digests"]),
         tests(
@@ -323,13 +324,17 @@ let package = Package(
         .testTarget(
             name: "YearsSimulationTests",
             dependencies: [
-                "Allocation", "Cluster", "ClusterClient", "Master", "Model", "Platform",
+                "Allocation", "Cluster", "Master", "MasterSupport", "Model", "Platform",
                 "ReplicaControl", "TestSupport",
             ], path: "Tests/Simulation/Years", swiftSettings: strict),
         .target(
             name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
             path: "Tests/Support/DiskSupport",
             swiftSettings: strict),
+        .target(
+            name: "MasterSupport",
+            dependencies: ["Cluster", "ClusterClient", "Master", "Model", "ReplicaControl"],
+            path: "Tests/Support/MasterSupport", swiftSettings: strict),
         .target(
             name: "RaftSupport", dependencies: ["Raft"], path: "Tests/Support/RaftSupport",
             swiftSettings: strict),

@@ -76,6 +76,13 @@ private struct FixedMap: ClusterMap {
         open.filter { $0.server.key == server }.map(\.info.id)
     }
     func shards(of id: VolumeID) -> [ObservedShard] { [] }
+    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] { [] }
+    func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
+    func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
+    func mayAddSlots(on server: ServerKey, diskType: String) -> Bool { false }
+    func isKnownHealthy(_ id: VolumeID) -> Bool { false }
+    var formatBlockers: [StateFormat: String] { [:] }
+    var volumeIDs: [VolumeID] { Set(catalog.volumeIDs + open.map(\.info.id)).sorted() }
     func shardVolumes(on server: ServerKey) -> [VolumeID] { [] }
     func absence(of id: VolumeID, on server: ServerKey) -> Absence? { absences[server] }
 

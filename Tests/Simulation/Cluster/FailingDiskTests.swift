@@ -116,7 +116,7 @@ import Testing
             note.expiredEncodings = [world.shards[id].files[0].id.encoding &+ 1]
             leader.scheduler.notes[id] = note
             let health = try #require(world.health(of: id))
-            let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+            let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
             try world.expect(
                 health.issues.flatMap { remedies.commands(for: $0, of: health) } == [
                     .decode(force: true)

@@ -4,102 +4,24 @@ import Platform
 import ReplicaControl
 
 @testable import Cluster
+@testable import Master
 
-/// What one heartbeat says.
-struct Report: Equatable {
-    struct Entry: Equatable {
-        var info: VolumeInfo
-        var status: ReplicaStatus
-        var isHeld: Bool
-        var directory: DirectoryID
-    }
-
-    var replicas: [VolumeID: Entry] = [:]
-    var absences: [VolumeID: Absence] = [:]
-    var shards = ShardTable()
-    /// A bit for each shard in SeaweedFS's format.
-    var unconvertedShards: [VolumeID: UInt32] = [:]
-    var isFull = false
-    var hasFailedDisk = false
-    var rooms: [DirectoryRoom] = []
-    var peerFailures: [String: String] = [:]
-}
-
-/// The stream of heartbeats from one server to one leader.
-final class Connection: @unchecked Sendable {
-    // Only the world's thread uses it.
-    let leader: Leader
-    unowned let machine: Machine
-    let key: ServerKey
-    private let directories: [Machine.Directory]
-    private(set) var facts: ConnectedServer
-    var report = Report() {
-        didSet {
-            guard report.shards != oldValue.shards else { return }
-            let all = report.shards.all
-            shards = Dictionary(grouping: all) { $0.id.volume }
-            shardBytes = all.reduce(0) { $0 + $1.size }
-        }
-    }
-    /// The reported shards and their total size, which the scheduler asks for all the time.
-    private(set) var shards: [VolumeID: [ShardStatus]] = [:]
-    private(set) var shardBytes: UInt64 = 0
-    var lists: HeartbeatLists
-    /// Replicas that appeared after the first heartbeat.
-    var new: Set<VolumeID> = []
-    var lastHeard: Ticks?
-    var isClosed = false
-    /// No later message arrives before this time.
-    var lastDelivery: Ticks = 0
-
-    init(_ leader: Leader, _ machine: Machine, key: ServerKey) {
-        self.leader = leader
-        self.machine = machine
-        self.key = key
-        lists = HeartbeatLists(seed: machine.world.seed &* 1000 &+ UInt64(key))
-        directories = machine.directories
-        facts = Connection.facts(machine, key, directories, isSilent: false, Report())
-    }
-
-    var isUsable: Bool { !isClosed && !leader.hasEnded }
-
-    func setSilent(_ isSilent: Bool) {
-        facts = Connection.facts(machine, key, directories, isSilent: isSilent, report)
-    }
-
-    private static func facts(
-        _ machine: Machine, _ key: ServerKey, _ directories: [Machine.Directory], isSilent: Bool,
-        _ report: Report
-    ) -> ConnectedServer {
-        ConnectedServer(
-            key: key, id: directories[0].name, address: machine.address, location: machine.location,
-            host: machine.world.plant == .host ? "" : machine.hostID,
-            directories: report.hasFailedDisk ? [] : directories.map { ($0.name, $0.path) },
-            diskTypes: machine.diskTypes,
-            level: machine.world.plant == .ownDisks ? .shards : .current,
-            isSilent: isSilent, peerFailures: report.peerFailures, hasObjectStore: true)
-    }
-
-    /// Messages may be late, but keep their order.
-    func deliver(_ action: @escaping Action) {
-        let world = machine.world
-        let delay = world.latency(from: machine.number, to: leader.node) ?? 200 * millisecond
-        lastDelivery = max(lastDelivery, world.now + delay)
-        world.timeline.after(lastDelivery - world.now, action)
-    }
-}
-
-/// One term of a master: the real scheduler and executor over what heartbeats have said.
+/// One term of a master: the real topology, scheduler and executor.
 ///
 /// Once it is deposed its commits have no effect, but it sends directives until it notices.
-final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
+final class Leader: ClusterEnvironment, @unchecked Sendable {
     // Only the world's thread uses it.
+
+    /// The largest volume id that counts as committed; the simulated Raft does not allocate ids.
+    private static let acceptedVolumeID: VolumeID = 1000
+    /// The time without a heartbeat after which a stream is closed.
+    private static let reportTimeout = 25 * second
+
     unowned let world: World
     let node: Int
     let term: Int
     var scheduler: Scheduler
-    var catalog: Catalog { didSet { world.rules?.plantStaleRule(in: &catalog) } }
-    var legacyMembership: LegacyMembership
+    private(set) var topology: Topology
     var lockHolder: String?
     private(set) lazy var siteMemory = SiteMemory(term: world.generator.next())
     /// What a script has added to the scheduler's clock, to reach a long timeout.
@@ -107,7 +29,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     /// How far a script has set the wall clock ahead, which the master does not trust.
     var clockJump: UInt64 = 0
     private(set) var hasEnded = false
-    /// By address.
+    /// The streams whose servers the topology has, by address.
     private(set) var connections: [Connection] = []
     /// When it last asked for each volume's members to be read.
     private var verifications: [VolumeID: Ticks] = [:]
@@ -124,10 +46,24 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         node = Network.firstMaster + term % 3
         began = world.now
         scheduler = Scheduler(world.settings)
-        catalog = world.register.catalog
-        legacyMembership = world.register.legacyMembership
+        topology = Topology(
+            volumeSizeLimit: world.settings.encodeAfter == nil ? 4096 : 1024, acceptedVolumeID: 0)
+        // The instant dates only the locations of an earlier term, and there is none.
+        topology.reset(to: world.register, at: .now)
+        topology.accept(Self.acceptedVolumeID)
         task = world.timeline.spawn { await Executor(self).run() }
         tick()
+    }
+
+    /// The topology, as the scheduler sees it.
+    var map: some ClusterMap { topology }
+
+    var catalog: Catalog {
+        get { topology.catalog }
+        set {
+            topology.catalog = newValue
+            world.rules?.plantStaleRule(in: &topology.catalog)
+        }
     }
 
     var conditions: Conditions {
@@ -151,186 +87,96 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
         notifyStateChanged()
     }
 
-    // MARK: Heartbeats
+    // MARK: The topology
 
+    /// Does the periodic work of a leader term, once a second.
     private func tick() {
         guard !hasEnded else { return }
-        for connection in connections {
-            let silence = world.now - (connection.lastHeard ?? 0)
-            if silence > 25 * second {
-                disconnect(connection)
-            } else if silence > 15 * second, !connection.facts.isSilent {
-                connection.setSilent(true)
-                markDirty(connection)
-            }
+        for connection in connections where world.now - connection.lastHeard > Self.reportTimeout {
+            connection.close()
         }
+        for key in topology.countSilentSecond() { _ = topology.noteSilence(of: key) }
+        topology.advance(to: conditions.wallSeconds)
+        publish()
+        for connection in connections { connection.respondIfDue() }
         world.timeline.after(second) { self.tick() }
     }
 
-    /// Returns whether the connection is open.
-    func receive(_ message: Heartbeat, over connection: Connection) -> Bool {
-        guard connection.isUsable else { return false }
-        let report = connection.report.applying(message)
-        if !world.isInSync(report, after: message) {
-            connection.lists.told = nil
-            connection.machine.server?.statusChanged()
-        }
-        let before = connection.report
-        let isFirst = connection.lastHeard == nil
-        if isFirst {
-            let earlier = connections.first { $0.machine === connection.machine }
-            if let earlier, earlier.key > connection.key { return false }
-            earlier.map(disconnect)
-            connections.append(connection)
-            connections.sort { $0.machine.number < $1.machine.number }
-        }
-        connection.report = report
-        connection.lastHeard = world.now
-        if before.hasFailedDisk != report.hasFailedDisk {
-            connection.setSilent(false)
-            markDirty(world.oracle.ids)
-        }
-        if isFirst || connection.facts.isSilent || before.peerFailures != report.peerFailures {
-            connection.setSilent(false)
-            markDirty(connection)
-            return true
-        }
-        let changed = world.oracle.ids.filter {
-            before.replicas[$0] != report.replicas[$0] || before.absences[$0] != report.absences[$0]
-                || before.unconvertedShards[$0] != report.unconvertedShards[$0]
-        }
-        for id in changed where before.replicas[id] == nil && before.absences[id] == nil {
-            connection.new.insert(id)
-        }
-        let shards = report.shards.changes(since: before.shards)
-        let shardVolumes = Set((shards.changed.map(\.id) + shards.removed).map(\.volume))
-        guard !changed.isEmpty || !shardVolumes.isEmpty else { return true }
-        markDirty(shardVolumes.union(changed).sorted())
-        notifyStateChanged()
+    /// Asks the rivals of a new stream whether they are alive; returns whether it may go on.
+    func admit(_ new: Connection, as server: ServerIdentity, on link: ServerLink) -> Bool {
+        let links = topology.rivals(of: server, on: link.connection).map(\.link.connection)
+        let rivals = connections.filter { $0.link.map { links.contains($0.connection) } == true }
+        guard !rivals.contains(where: { $0.sender?.isAlive == true }) else { return false }
+        for rival in rivals { rival.close() }
+        connections.append(new)
+        connections.sort { $0.machine.number < $1.machine.number }
         return true
     }
 
-    func disconnect(_ connection: Connection) {
-        guard connection.isUsable else { return }
-        connection.isClosed = true
+    /// Applies a heartbeat or a part of one, and returns the key of its server.
+    func take(_ heartbeat: Heartbeat, from link: ServerLink) -> ServerKey? {
+        do {
+            try topology.take(heartbeat, from: link)
+        } catch {
+            world.fail(6, "the leader refuses a heartbeat: \(error)")
+        }
+        publish(wakesJobs: heartbeat.wakesJobs)
+        return topology.serverKey(heartbeat.server.id)
+    }
+
+    /// Removes the server of a stream that has ended.
+    func remove(_ connection: Connection) {
         connections.removeAll { $0 === connection }
-        markDirty(connection)
+        guard let link = connection.link else { return }
+        _ = topology.disconnect(connection: link.connection)
+        publish(wakesJobs: true)
     }
 
-    private func markDirty(_ connection: Connection) {
-        let report = connection.report
-        markDirty(
-            Set(report.replicas.keys).union(report.absences.keys).union(
-                report.unconvertedShards.keys
-            )
-            .union(connection.shards.keys).sorted())
-        notifyStateChanged()
+    func setDrained(_ drains: [DirectoryID]) {
+        topology.setDrained(drains)
+        publish(wakesJobs: true)
+        for connection in connections { connection.respondIfDue() }
     }
 
-    private func markDirty(_ ids: [VolumeID]) {
-        let isDeferring = scheduler.isAwaitingSweep
-        scheduler.markDirty(
-            ids.filter { !isDeferring || ReplicaSet($0, in: self)?.isUndisturbed != true })
-    }
-
-    // MARK: ClusterMap
-
-    var acceptedVolumeID: VolumeID { 1000 }
-    var volumeSizeLimit: UInt64 { world.settings.encodeAfter == nil ? 4096 : 1024 }
-    var connectedServers: [ConnectedServer] { connections.map(\.facts).sorted { $0.key < $1.key } }
-
-    private func connection(_ key: ServerKey) -> Connection? { connections.first { $0.key == key } }
-
-    func server(_ key: ServerKey) -> ConnectedServer? { connection(key)?.facts }
-
-    func server(holding directory: DirectoryID) -> ConnectedServer? {
-        connections.first { $0.facts.directories.contains { $0.id == directory } }?.facts
-    }
-
-    func capacity(of server: ServerKey, diskType: String) -> Capacity {
-        var capacity = Capacity()
-        guard let connection = connection(server), connection.facts.diskTypes.contains(diskType)
-        else { return capacity }
-        let report = connection.report
-        capacity.isClosed = isDrained(connection.facts)
-        capacity.maxVolumes = 24
-        capacity.freeVolumes = report.isFull || capacity.isClosed ? 0 : 24 - report.replicas.count
-        capacity.usedBytes = report.replicas.values.reduce(0) {
-            $0 + ($1.status.base == nil ? $1.info.size : $1.status.localSize)
+    /// Updates the topology after a change that ``catalog`` already has.
+    func noteCommitted(_ change: CatalogChange) {
+        let before = change.volume.flatMap { topology.volumes[$0] }
+        topology.noteCommitted([change])
+        if world.plant == .staleEntry, let before {
+            topology.volumes[before.id]?.lookup = before.lookup
         }
-        capacity.usedBytes += connection.shardBytes
-        capacity.freeBytes = report.isFull ? 0 : (1 << 24) - capacity.usedBytes
-        if !connection.machine.sizes.isEmpty {
-            capacity.freeBytes = report.rooms.reduce(0) { $0 + $1.freeBytes }
-        }
-        return capacity
+        publish(wakesJobs: true)
+        guard case .replaceSite = change else { return }
+        for connection in connections { connection.respondIfDue() }
     }
 
-    func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
-        guard let connection = connection(server) else { return [] }
-        let report = connection.report
-        return zip(connection.facts.directories, report.rooms).compactMap { directory, room in
-            guard connection.machine.directories[Int(room.fileSystem)].diskType == diskType else {
-                return nil
-            }
-            let replicas = report.replicas.values.filter { $0.directory == directory.id }
-                .map { $0.status.base == nil ? $0.info.size : $0.status.localSize }
-            let shards = connection.shards.values.joined().filter { $0.diskID == room.fileSystem }
-                .map(\.size)
-            return DiskRoom(
-                directory.id, room,
-                freeSlots: (connection.machine.slotLimits[diskType] ?? 24) - replicas.count,
-                usedBytes: (replicas + shards).reduce(0, +))
-        }
+    /// Does what follows every change of a real master's state.
+    private func publish(wakesJobs: Bool = false) {
+        topology.isWarmingUp = conditions.isWarmingUp
+        while !topology.outdated.isEmpty { topology.updateOutdated() }
+        // No simulated client subscribes to locations.
+        _ = topology.changes.take()
+        if scheduler.exchangeChanges(with: &topology) || wakesJobs { notifyStateChanged() }
     }
 
-    func replicas(of id: VolumeID) -> [ObservedReplica] {
-        connections.compactMap { connection in
-            guard let entry = connection.report.replicas[id], !connection.report.hasFailedDisk
-            else { return nil }
-            return ObservedReplica(
-                server: connection.facts, directory: entry.directory,
-                info: entry.info, status: entry.status, isNew: connection.new.contains(id),
-                isHeld: entry.isHeld)
-        }
+    // MARK: What servers have reported
+
+    /// The streams whose servers have reported an open replica of a volume.
+    func connections(with id: VolumeID) -> [Connection] {
+        connections.filter { $0.key.map { topology.replicaServers[id]?.contains($0) } == true }
     }
 
-    func volumes(on server: ServerKey) -> [VolumeID] {
-        connection(server)?.report.replicas.keys.sorted() ?? []
+    /// The streams of the servers that a lookup names.
+    func lookup(_ id: VolumeID) -> [Connection] {
+        topology.volumes[id]?.lookup.compactMap { key in connections.first { $0.key == key } } ?? []
     }
 
-    func absence(of id: VolumeID, on server: ServerKey) -> Absence? {
-        connection(server)?.report.absences[id]
+    func status(of id: VolumeID, on key: ServerKey) -> ReplicaStatus? {
+        topology.servers[key]?.volumes[id]?.status
     }
 
-    func shards(of id: VolumeID) -> [ObservedShard] {
-        guard world.hasErasure else { return [] }
-        var found: [ObservedShard] = []
-        for connection in connections {
-            guard let shards = connection.shards[id], !connection.report.hasFailedDisk else {
-                continue
-            }
-            let server = connection.facts
-            found += shards.map {
-                ObservedShard(
-                    server: server, directory: server.directories[Int($0.diskID)].id, status: $0)
-            }
-        }
-        return found
-    }
-
-    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
-        connections.compactMap { connection in
-            connection.report.unconvertedShards[id].map {
-                UnconvertedHolder(
-                    server: connection.facts, numbers: $0, collection: "", diskType: "",
-                    shardSize: 0)
-            }
-        }
-    }
-
-    func shardVolumes(on server: ServerKey) -> [VolumeID] {
-        connection(server)?.shards.keys.sorted() ?? []
+    func shards(of id: VolumeID, on key: ServerKey) -> Set<ShardStatus> {
+        Set(topology.shardIndex[id].filter { $0.server == key }.map(\.status))
     }
 
     // MARK: ClusterEnvironment
@@ -351,10 +197,10 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     ) throws(StepError) -> R {
         try requireTerm()
         defer {
-            _ = scheduler.takeRestrictionChanges()
+            publish()
             world.rules?.checkJobs(of: self)
         }
-        return body(&scheduler, self, conditions)
+        return body(&scheduler, topology, conditions)
     }
 
     func waitForStateChange(after stateVersion: UInt64, within limit: Duration) async {
@@ -389,8 +235,7 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
                     }
                     return
                 }
-                scheduler.markDirty([change.volume].compactMap(\.self))
-                notifyStateChanged()
+                noteCommitted(change)
                 world.timeline.after(world.pick(0...500)) { respond(.success(outcome)) }
             }
         }
@@ -477,22 +322,13 @@ final class Leader: ClusterEnvironment, ClusterMap, @unchecked Sendable {
     private func permit(_ id: VolumeID) -> Permit {
         var isForced = catalog[id]?.stage == .deleted || !catalog.isEnabled
         if case .remove(_, let rule, let isTool) = scheduler.running[id]?.request {
-            isForced = isForced || rule == .force || isTool && catalog[id]?.members.count ?? 0 <= 1
+            isForced =
+                isForced || rule == .force || (isTool && (catalog[id]?.members.count ?? 0) <= 1)
         }
         // A replica that cannot be opened cannot be compared, so this command needs `-yes`.
         if case .discard = scheduler.running[id]?.request { isForced = true }
         return Permit(
             isForced: isForced, verifiedAt: verifications[id], authority: catalog.authority)
-    }
-}
-
-extension CatalogChange {
-    var volume: VolumeID? {
-        switch self {
-        case .put(let row): row.id
-        case .drop(let id, _): id
-        case .putDirectory, .dropDirectory, .replaceRule, .replaceSite: nil
-        }
     }
 }
 

@@ -144,10 +144,10 @@ import Testing
                 world.leader?.scheduler.running[id]?.kind == .migrate
             }
             let leader = try #require(world.leader)
-            let target = leader.connectedServers[0].directories[1]
+            let target = leader.map.connectedServers[0].directories[1]
             world.setDrains([DrainKey.directory(target.name)])
             func verdicts(_ scheduler: Scheduler) -> [Bool] {
-                DrainHealth.all(leader, scheduler, leader.conditions).map(\.isSafeToRemove)
+                DrainHealth.all(leader.map, scheduler, leader.conditions).map(\.isSafeToRemove)
             }
             try world.expect(verdicts(leader.scheduler) == [false], "a drain that waits")
             // The planted bug: the drain does not see the running job.
@@ -174,7 +174,9 @@ import Testing
             try world.setRule([.moveAfter: "40s", .moveTo: "hdd", .shards: "2+1"])
             world.settings.encodeAfter = .seconds(1)
             world.oracle.padding = 1024
-            while world.leader?.replicas(of: id).contains(where: { $0.info.size >= 1024 }) != true {
+            while world.leader?.map.replicas(of: id).contains(where: { $0.info.size >= 1024 })
+                != true
+            {
                 try world.put(0, in: id, on: 0)
             }
             world.elect(after: millisecond)

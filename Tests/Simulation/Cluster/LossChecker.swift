@@ -48,8 +48,7 @@ final class LossChecker {
             before?.revision = after.revision
         }
         if before != after { changedSinceRestore.insert(id) }
-        let reported = leader.connections.filter { $0.report.replicas[id] != nil }
-            .map(\.machine.diskNumber)
+        let reported = leader.connections(with: id).map(\.machine.diskNumber)
         let all = world.machines.flatMap {
             [$0.diskNumber] + [$0.removedDisk?.number].compactMap(\.self)
         }

@@ -132,6 +132,8 @@ final class History {
         var damagedAt: Ticks?
         /// The bases in which a forced decode has given the file up.
         var forfeitedBases: [EncodingID] = []
+        /// Whether a replica lacked its change on returning from a fault, or on becoming a member.
+        var wasLacking = false
         /// Why a damaged record may turn out to be a superseded version, once it is repaired.
         var unread: Excuse?
     }
@@ -256,6 +258,7 @@ final class Oracle {
         let floor = max(history.keys[operation.key].floor, operation.began)
         history.keys[operation.key].floor = floor
         history.keys[operation.key].unread = nil
+        history.keys[operation.key].wasLacking = false
         history.keys[operation.key].current.removeAll { $0.ended < floor }
         return true
     }

@@ -68,6 +68,10 @@ enum Plant: String, CaseIterable, Sendable {
     case undelete
     /// The leader overlooks that a heartbeat's digest differs.
     case digest
+    /// The intake takes a server's condition only from a heartbeat with the full list.
+    case deltaCondition
+    /// The topology keeps the lookup of a volume whose row has changed.
+    case staleEntry
     /// A lookup from the catalog names excluded replicas.
     case lookup
     /// Any unlisted replica takes the place of a missing member on its server.
@@ -193,7 +197,8 @@ enum Plant: String, CaseIterable, Sendable {
         case .gap: [.damageWithoutIndex]
         case .health: [.changeWithoutEpoch]
         case .convergence: [.wipe]
-        case .digest, .lookup: [.move, .restart]
+        case .digest, .lookup, .staleEntry: [.move, .restart]
+        case .deltaCondition: [.wrongKey, .move]
         case .scrub, .repair: [.damage]
         case .audit: [.slowDisk, .delay]
         case .partialChanges: [.loss, .move]
@@ -219,7 +224,7 @@ enum Plant: String, CaseIterable, Sendable {
     var invariants: [Int] {
         switch self {
         case .durability: [1]
-        case .membership, .lookup: [2]
+        case .membership, .lookup, .staleEntry: [2]
         case .verification, .ruleVerification: [3]
         case .ruleReplication: [15]
         case .ruleDiskType: [17]
@@ -229,7 +234,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .convergence, .scrub: [6]
         case .sections: [1, 2, 6]
         case .repair: [4]
-        case .digest: [5]
+        case .digest, .deltaCondition: [5]
         case .successor, .gate, .resumption: [7]
         case .roles: [5, 7]
         case .probe: [8]
@@ -419,6 +424,7 @@ extension World {
                 row.revision = register.catalog[row.id]?.revision ?? 0
                 propose(.changeCatalog([.put(row)]))
                 leader?.catalog = register.catalog
+                leader?.noteCommitted(.put(row))
                 noteCommit(of: row.id)
             }
             return nil

@@ -38,7 +38,8 @@ import Testing
             world.drain([machine])
             try world.run(for: 10 * second)
             func verdicts() -> [Bool] {
-                DrainHealth.all(leader, leader.scheduler, leader.conditions).map(\.isSafeToRemove)
+                DrainHealth.all(leader.map, leader.scheduler, leader.conditions).map(
+                    \.isSafeToRemove)
                     + [
                         (try? Executor(leader).forgettableDirectories(of: machine.address.http))
                             != nil
@@ -47,7 +48,8 @@ import Testing
             try world.expect(verdicts() == [false, false], "two refusals")
             try world.perform(.repair, for: id)
             try world.expect(verdicts() == [true, true], "no refusal after the rebuild")
-            let remarks = DrainHealth.all(leader, leader.scheduler, leader.conditions)[0].remarks
+            let remarks = DrainHealth.all(leader.map, leader.scheduler, leader.conditions)[0]
+                .remarks
             try world.expect(remarks.count == 1, "a remark that five servers survive less")
         }
     }
@@ -79,11 +81,11 @@ import Testing
             world.machines[2].stop()
             try world.run(for: 10 * second)
             try world.perform(.repair, for: id)
-            let holders = leader.shards(of: id).map(\.server.key)
+            let holders = leader.map.shards(of: id).map(\.server.key)
             let counts = (0...1).map { number in holders.count { $0 == world.key(number) } }
             try world.expect(counts == [2, 4], "no further shard on the small server: \(counts)")
             let health = try #require(world.health(of: id))
-            let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+            let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
             let commands = health.issues.flatMap { remedies.commands(for: $0, of: health) }
             try world.expect(commands == [], "no command, but \(commands)")
         }
@@ -101,7 +103,7 @@ import Testing
             var advised: Set<Job.Kind> = []
             try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: id) {
                 guard let health = world.health(of: id) else { return }
-                let remedies = Remedies(leader, leader.scheduler, leader.conditions)
+                let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
                 advised.formUnion(
                     health.issues.flatMap { remedies.commands(for: $0, of: health) }.map(\.kind))
             }
@@ -166,7 +168,7 @@ import Testing
             let id = try world.makeVolume(1, on: [0, 1])
             let ofRule = EncodingForecast.warning(
                 encoding: ReplicaPlacement(stored: 1), as: ratio,
-                on: world.leader?.connectedServers ?? [])
+                on: world.leader?.map.connectedServers ?? [])
             let job = try world.perform(.encode(ratio, force: false), for: id)
             let text =
                 "10+4 shards give up surviving the loss of a host: use -shards=4+2, or add hosts with room"

@@ -113,7 +113,7 @@ final class RuleOperator: @unchecked Sendable {
             if finished.contains(job.volume) {
                 world.fail(17, "volume \(job.volume) gets another \(job.kind)")
             }
-            let members = ReplicaSet(job.volume, in: leader)?.members ?? []
+            let members = ReplicaSet(job.volume, in: leader.map)?.members ?? []
             let age =
                 (World.origin + world.now) / second
                 - Int(members.map(\.info.modifiedAtSecond).max() ?? 0)
@@ -137,7 +137,7 @@ final class RuleOperator: @unchecked Sendable {
     func report(of id: VolumeID) -> RuleReport.Collection {
         var report = RuleReport.Collection(name: "", bytes: 0, overQuota: false)
         guard let leader = world.leader, let rule else { return report }
-        report.addDueWork(of: [id], under: rule, leader, leader.scheduler, leader.conditions)
+        report.addDueWork(of: [id], under: rule, leader.map, leader.scheduler, leader.conditions)
         return report
     }
 

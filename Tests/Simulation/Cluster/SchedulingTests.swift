@@ -30,9 +30,9 @@ import Testing
             // The executor does not learn of these two moves, so they keep their slots.
             for id in ids.dropFirst() {
                 let move = JobRequest.move(from: nil, to: nil)
-                _ = try leader.scheduler.submit(move, for: id, leader, conditions)
+                _ = try leader.scheduler.submit(move, for: id, leader.map, conditions)
             }
-            let moves = leader.scheduler.next(leader, conditions).jobs
+            let moves = leader.scheduler.next(leader.map, conditions).jobs
             try world.expect(moves.count == Load.transfer.limits.server, "a busy server")
 
             world.submit(.encode(ShardRatio(data: 2, parity: 1), force: false), ids[0])
@@ -52,10 +52,10 @@ import Testing
             let ids = try (0..<3).map { _ in try world.makeVolume(0, on: [0]) }
             guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
             let conditions = leader.conditions
-            func startJobs() -> [Job] { leader.scheduler.next(leader, conditions).jobs }
+            func startJobs() -> [Job] { leader.scheduler.next(leader.map, conditions).jobs }
             for id in ids {
                 _ = try leader.scheduler.submit(
-                    .move(from: nil, to: nil), for: id, leader, conditions)
+                    .move(from: nil, to: nil), for: id, leader.map, conditions)
             }
             let moves = startJobs()
             try world.expect(moves.count == 2 && startJobs().isEmpty, "one move to wait")
@@ -88,24 +88,24 @@ import Testing
             let conditions = leader.conditions
             func start(_ id: VolumeID, calls: Int) -> Job? {
                 for _ in 0..<calls where scheduler.running[id] == nil {
-                    _ = scheduler.next(leader, conditions)
+                    _ = scheduler.next(leader.map, conditions)
                 }
                 return scheduler.running[id]
             }
-            _ = try scheduler.submit(.audit, for: other, leader, conditions)
-            _ = try scheduler.submit(.audit, for: blocked, leader, conditions)
+            _ = try scheduler.submit(.audit, for: other, leader.map, conditions)
+            _ = try scheduler.submit(.audit, for: blocked, leader.map, conditions)
             let first = start(other, calls: 1)
             for place in 0..<Scheduler.waitingLimit {
                 _ = try scheduler.submit(
-                    .audit, for: place == 5000 ? other : blocked, leader, conditions)
+                    .audit, for: place == 5000 ? other : blocked, leader.map, conditions)
             }
             for _ in 0..<100 {
-                if scheduler.next(leader, conditions).wakeAt > conditions.now { break }
+                if scheduler.next(leader.map, conditions).wakeAt > conditions.now { break }
             }
 
             let creation = JobRequest.create(
                 VolumeInfo(id: 3), on: [world.key(1)], preallocate: 0, timeout: .seconds(5))
-            _ = try scheduler.submit(creation, for: 3, leader, conditions)
+            _ = try scheduler.submit(creation, for: 3, leader.map, conditions)
             try world.expect(start(3, calls: 1) != nil, "a creation behind a full queue")
             if let first { scheduler.finish(first, nil, conditions) }
             try world.expect(start(other, calls: 40) != nil, "a job from the middle of the queue")

@@ -53,10 +53,10 @@ import Testing
             world.drain([world.machines[2]])
             world.machines[2].start()
             try world.wait(for: "the server to be safe to remove") {
-                guard let leader = world.leader, leader.server(world.key(2)) != nil else {
+                guard let leader = world.leader, leader.map.server(world.key(2)) != nil else {
                     return false
                 }
-                return DrainHealth.all(leader, leader.scheduler, leader.conditions)
+                return DrainHealth.all(leader.map, leader.scheduler, leader.conditions)
                     .map(\.isSafeToRemove) == [true] && !world.machines[2].has(id)
             }
             try world.waitForOrder(id, on: [0, 1])
@@ -362,7 +362,7 @@ import Testing
             guard let leader = world.leader, let health = world.health(of: id),
                 let issue = health.issues.first(where: { $0.kind == .underReplicated })
             else { throw World.Unmet(description: "the absence is not reported") }
-            let commands = Remedies(leader, leader.scheduler, leader.conditions)
+            let commands = Remedies(leader.map, leader.scheduler, leader.conditions)
                 .commands(for: issue, of: health)
             try world.expect(
                 commands == [.accept(nil), lowering], "another remedy than \(commands)")
@@ -392,8 +392,10 @@ import Testing
 
 extension World {
     func health(of id: VolumeID) -> VolumeHealth? {
-        guard let leader, let set = ReplicaSet(includingShards: id, in: leader) else { return nil }
-        return VolumeHealth(set, leader, leader.scheduler, leader.conditions)
+        guard let leader, let set = ReplicaSet(includingShards: id, in: leader.map) else {
+            return nil
+        }
+        return VolumeHealth(set, leader.map, leader.scheduler, leader.conditions)
     }
 
     func volume(_ id: VolumeID, on number: Int) throws -> Volume {

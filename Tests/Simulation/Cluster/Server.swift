@@ -35,6 +35,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     private var isStopping = false
     let space = SpaceGate()
     var connection: Connection?
+    private lazy var reporter = Reporter(of: self)
     var isHeartbeatDue = false
     private var isHeartbeatScheduled = false
     private var lastHeartbeat: Ticks = 0
@@ -159,6 +160,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         absences[volume.id] = nil
         readings[volume.id] = nil
         world.losses.noteFault(of: volume.id, on: machine)
+        if world.oracle.volumes[volume.id]?.rolledBack.contains(machine.directory) == true {
+            world.noteLackingKeys(of: volume.id, on: machine)
+        }
         world.merges.noteOpening(of: volume, on: self)
         world.touch(volume.id)
         statusChanged()
@@ -168,7 +172,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     func announceStop() {
         isStopping = true
         host.stopWaiting()
-        if let connection { connection.deliver { connection.leader.disconnect(connection) } }
+        connection?.announceStop(reporter.makeReport())
         connection = nil
     }
 
@@ -185,7 +189,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if closesConnections, let connection,
             world.isOpen(from: machine.number, to: connection.leader.node)
         {
-            connection.deliver { connection.leader.disconnect(connection) }
+            connection.hangUp()
         }
         connection = nil
         world.oracle.endChanges(of: self)
@@ -277,38 +281,6 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         return table
     }
 
-    /// What a heartbeat would say now.
-    var report: Report {
-        guard !outage.isNoticed else {
-            for id in host.knownVolumes { host.forgetIfClosed(id) }
-            return Report(isFull: true, hasFailedDisk: true)
-        }
-        var report = Report(absences: absences, isFull: space.reason != nil)
-        if world.plant != .peerHealth { report.peerFailures = host.peerFailures }
-        report.rooms = machine.directories.indices.map { world.planted(machine.room(in: $0)) }
-        if world.hasErasure { report.shards = shardTable }
-        for entry in seaweedFS?.entries ?? [] {
-            report.unconvertedShards[entry.volume.id, default: 0] |= entry.numbers
-        }
-        let open = openVolumes
-        let statuses = open.map { host.status(of: $0) }
-        for id in host.knownVolumes { host.forgetIfClosed(id) }
-        for (volume, status) in zip(open, statuses) {
-            guard let status else { continue }
-            guard !isOver(volume) else {
-                report.absences[volume.id] = .expired
-                continue
-            }
-            report.replicas[volume.id] = Report.Entry(
-                info: world.rules?.planted(volume.info, on: machine)
-                    ?? world.plantedInfo(of: volume),
-                status: world.planted(status, of: volume.id, at: self),
-                isHeld: volume.hold != .none,
-                directory: machine.directory(of: volume.id).id)
-        }
-        return report
-    }
-
     func statusChanged() {
         guard isAlive, !isHeartbeatScheduled else { return }
         isHeartbeatScheduled = true
@@ -323,30 +295,22 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             guard let leader = world.leader, world.isOpen(from: machine.number, to: leader.node),
                 world.isOpen(from: leader.node, to: machine.number)
             else { return }
-            connection = Connection(leader, machine, key: world.nextNumber())
+            connection = Connection(leader, machine)
         }
         guard let connection, world.isOpen(from: machine.number, to: connection.leader.node) else {
             return
         }
         isHeartbeatDue = false
-        lastHeartbeat = world.now
-        let isLossy =
-            world.isFaulty
-            && (world.plant == .digest || world.plant == nil && world.seed / 2 % 4 == 3)
-        let leader = connection.leader
-        let messages = connection.lists.messages(for: report, isLossy: isLossy)
-        connection.deliver { [self] in
-            guard messages.allSatisfy({ leader.receive($0, over: connection) }),
-                world.isOpen(from: leader.node, to: machine.number)
-            else { return }
-            let authority = leader.catalog.authority
-            let site = leader.catalog.site.state
-            after(world.pick(100...1000)) { [self] in
-                guard self.connection === connection else { return }
-                obey(site)
-                host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
-            }
-        }
+        let isDue = world.now >= lastHeartbeat + 5 * second
+        if connection.send(reporter.makeReport(), isDue: isDue) { lastHeartbeat = world.now }
+    }
+
+    func follow(_ response: Connection.Response) {
+        obey(response.site)
+        let authority = response.authority
+        host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
+        reporter.closedDirectories = response.drainedDirectories
+        statusChanged()
     }
 
     private func obey(_ site: SiteState) {

@@ -104,7 +104,7 @@ struct ShardNetwork: ShardEnvironment {
 
     func locate(_ encoding: EncodingID, of volume: VolumeID) throws(StepError) -> [ShardLocation] {
         let leader = try reachLeader()
-        let shards = leader.shards(of: volume).filter { $0.encoding == encoding }
+        let shards = leader.map.shards(of: volume).filter { $0.encoding == encoding }
         let departed = leader.scheduler.departedShards(
             of: volume, encoding: encoding, connected: shards)
         return (shards + (world.plant == .departedHolder ? [] : departed)).map(\.location)

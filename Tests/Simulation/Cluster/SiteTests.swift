@@ -49,7 +49,7 @@ import Testing
             guard let leader = world.leader, let health = world.health(of: id),
                 let issue = health.issues.first(where: { $0.kind == .underReplicated })
             else { throw World.Unmet(description: "the loss is not reported") }
-            let commands = Remedies(leader, leader.scheduler, leader.conditions)
+            let commands = Remedies(leader.map, leader.scheduler, leader.conditions)
                 .commands(for: issue, of: health)
             try world.expect(
                 commands == [.accept(nil), .setReplication(ReplicaPlacement(stored: setting))],

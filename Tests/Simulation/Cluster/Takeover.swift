@@ -124,8 +124,8 @@ final class Takeover {
     /// Whether status asks for a conversion.
     var isUnconverted: Bool {
         guard let leader = world.leader else { return false }
-        return ReplicaSet(id, in: leader)?.row.mayBeginConversion != false
-            && !leader.unconvertedHolders(of: id).isEmpty
+        return ReplicaSet(id, in: leader.map)?.row.mayBeginConversion != false
+            && !leader.map.unconvertedHolders(of: id).isEmpty
     }
 
     /// Whether shards remain to be converted or removed.
@@ -264,16 +264,16 @@ extension ShardNetwork: UnconvertedEnvironment {
 
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
         let leader = try reachLeader()
-        if let row = ReplicaSet(id, in: leader)?.row, row.stage != .converting,
+        if let row = ReplicaSet(id, in: leader.map)?.row, row.stage != .converting,
             !row.mayBeginConversion
         {
             return world.lookup(id).map(\.address)
         }
-        return leader.unconvertedHolders(of: id).map(\.server.address)
+        return leader.map.unconvertedHolders(of: id).map(\.server.address)
     }
 
     func unconvertedLocations(of id: VolumeID) throws(StepError) -> [ShardLocation] {
-        try reachLeader().unconvertedHolders(of: id).flatMap { holder in
+        try reachLeader().map.unconvertedHolders(of: id).flatMap { holder in
             (0..<ShardRatio.totalLimit).filter { holder.numbers >> $0 & 1 == 1 }
                 .map { ShardLocation(number: $0, server: holder.server.address) }
         }

@@ -291,7 +291,7 @@ final class UnevenCluster {
         var drains: [DrainHealth] = []
         while world.now < deadline, drains.first?.isSafeToRemove != true {
             try world.run(for: 500 * millisecond)
-            drains = world.leader.map { DrainHealth.all($0, $0.scheduler, $0.conditions) } ?? []
+            drains = world.leader.map { DrainHealth.all($0.map, $0.scheduler, $0.conditions) } ?? []
         }
         let isSafe = drains.first?.isSafeToRemove == true
         world.coverage.count(isSafe ? "finished drains" : "stuck drains")

@@ -90,7 +90,7 @@ extension World {
             return true
         }
         if step == .pause { return provokeExpiry(leader) }
-        guard let set = ReplicaSet(id, in: leader), let member = pick(from: set.members) else {
+        guard let set = ReplicaSet(id, in: leader.map), let member = pick(from: set.members) else {
             return step == .extract && steps(of: id).isEmpty && submit(.decode(force: true), id)
         }
         guard leader.scheduler.running[id] == nil,
@@ -145,7 +145,7 @@ extension World {
     /// Lets an empty volume with a TTL have been empty for long enough, which saves ten idle minutes.
     private func provokeExpiry(_ leader: Leader) -> Bool {
         let empty = (aim?.idle ?? []).filter { id in
-            ReplicaSet(id, in: leader).map { set in
+            ReplicaSet(id, in: leader.map).map { set in
                 set.isWhole && set.members.allSatisfy { $0.info.fileCount == 0 }
             } ?? false
         }

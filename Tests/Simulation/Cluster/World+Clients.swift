@@ -208,7 +208,7 @@ extension World {
         if let takeover = takeovers[id], chance(25), let machine = pick(from: machines) {
             takeover.delete(pick(0...2), on: machine)
         }
-        if let leader, let set = ReplicaSet(id, in: leader), set.isAssignable || set.isEncoded,
+        if let leader, let set = ReplicaSet(id, in: leader.map), set.isAssignable || set.isEncoded,
             leader.scheduler.running[id]?.kind != .create
         {
             oracle.volumes[id]?.isPublished = true
@@ -293,8 +293,8 @@ extension World {
     private func fanOut(_ change: ClientChange, _ admission: Admission) {
         let operation = change.operation
         let server = change.server
-        let lookup = leader.flatMap { ReplicaSet(operation.volume, in: $0) }?.lookup ?? []
-        let peers = lookup.map { machine(at: $0.server.url) }.filter { $0 !== server.machine }
+        let named = leader?.lookup(operation.volume).map(\.machine) ?? []
+        let peers = named.filter { $0 !== server.machine }
         let left = Box(peers.count + 1 < change.volume.replication.copies ? 0 : peers.count + 1)
         let count = { @Sendable [self] in
             left.value -= 1

@@ -86,6 +86,10 @@ extension World {
             history.rolledBack.formUnion(
                 (history.row?.members ?? []).filter { !before.contains($0) })
         }
+        for member in history.row?.members ?? [] where !before.contains(member) {
+            guard history.isUnprotected || history.rolledBack.contains(member) else { continue }
+            machine(with: member).map { noteLackingKeys(of: id, on: $0) }
+        }
         review(id)
         shards.noteCommit(of: id, after: earlier)
         checkMembers(of: id, invariant: history.row?.members == before ? 1 : 2)
@@ -122,12 +126,30 @@ extension World {
         history.suspension = suspension
     }
 
-    /// Excuses the keys that a member has lost while the volume was outside the protocol's limits.
+    /// Notes the keys whose acknowledged change a replica lacks for a reason outside the product.
+    ///
+    /// The replica has just opened after a fault, or has been adopted or accepted as it was found.
+    func noteLackingKeys(of id: VolumeID, on machine: Machine) {
+        guard let history = oracle.volumes[id] else { return }
+        for key in history.keys.indices {
+            guard let content = content(key, of: id, on: machine),
+                content == .damaged || !oracle.allows(content, key: key, in: history)
+            else { continue }
+            history.keys[key].wasLacking = true
+        }
+    }
+
+    /// What a machine has under a key, even while its server is down.
+    private func content(_ key: Int, of id: VolumeID, on machine: Machine) -> Content? {
+        machine.server?.contents(id)?[key]
+            ?? losses.ledger.record(key, on: machine.diskNumber, of: id)?.content
+    }
+
+    /// Excuses the keys that a replica lacked while the volume was outside the protocol's limits.
     private func resume(_ id: VolumeID, _ history: History, after cause: Excuse) {
         for machine in soundMembers(of: id) {
-            for key in history.keys.indices {
-                let stored = losses.ledger.record(key, on: machine.diskNumber, of: id)?.content
-                guard let content = machine.server?.contents(id)?[key] ?? stored else { continue }
+            for key in history.keys.indices where history.keys[key].wasLacking {
+                guard let content = content(key, of: id, on: machine) else { continue }
                 if content == .damaged { history.keys[key].unread = cause }
                 guard !oracle.allows(content, key: key, in: history) else { continue }
                 apply(cause, toKey: key, of: id)
@@ -331,42 +353,40 @@ extension World {
         for id in oracle.ids {
             losses.noteLookup(of: id, lookup(id))
             checkHealth(of: id)
-            checkCatalogLookup(of: id)
+            guard let leader else { continue }
+            let check = TopologyCheck(world: self, leader: leader)
+            check.checkEntry(of: id)
+            check.checkCatalogLookup(of: id)
         }
         timeline.after(pick(200...1500) * millisecond) { self.checkRepeatedly() }
     }
 
     /// The servers that the leader names to clients, if they still run as it knows them.
     func lookup(_ id: VolumeID) -> [Machine] {
-        guard let leader, let set = ReplicaSet(id, in: leader) else { return [] }
-        return set.lookup.compactMap { replica in
-            let machine = machine(at: replica.server.url)
-            return machine.server?.connection?.key == replica.server.key ? machine : nil
-        }
+        leader?.lookup(id).compactMap { $0.sender?.machine } ?? []
     }
 
     /// Whether the leader has heard everything about a volume, and no change of it is under way.
     private func isQuiet(_ id: VolumeID, _ leader: Leader) -> Bool {
         oracle.volumes[id]?.pending == 0
             && leader.connections.allSatisfy { connection in
-                guard let server = connection.machine.server, server.connection === connection,
-                    server.isAlive
+                guard let server = connection.sender, server.isAlive, connection.isIdle,
+                    let key = connection.key
                 else { return false }
-                let said = connection.report.replicas[id]?.status
-                return said == server.status(id).map { planted($0, of: id, at: server) }
-                    && (!hasErasure
-                        || connection.report.shards.shards(of: id)
-                            == server.shardTable.shards(of: id))
+                let status = server.status(id).map { planted($0, of: id, at: server) }
+                guard leader.status(of: id, on: key) == status else { return false }
+                return !hasErasure
+                    || leader.shards(of: id, on: key) == Set(server.shardTable.shards(of: id))
             }
     }
 
     func checkHealth(of id: VolumeID) {
         guard let leader, leader.catalog.isEnabled, let history = oracle.volumes[id],
-            history.isPublished, let set = ReplicaSet(id, in: leader), set.isLive,
+            history.isPublished, let set = ReplicaSet(id, in: leader.map), set.isLive,
             isQuiet(id, leader), isHealthy(set, leader)
         else { return }
         coverage.count("healthy verdicts")
-        let connected = leader.connections.filter { $0.report.replicas[id] != nil }.map(\.machine)
+        let connected = leader.connections(with: id).map(\.machine)
         losses.checkHealthy(id, named: lookup(id), connected: connected)
         if let dead = lookup(id).first(where: { $0.server?.outage.isOverdue == true }) {
             fail(5, "volume \(id) is healthy, although \(dead.address.host) cannot read its disk")
@@ -399,7 +419,7 @@ extension World {
     }
 
     func isHealthy(_ set: ReplicaSet, _ leader: Leader) -> Bool {
-        let health = VolumeHealth(set, leader, leader.scheduler, leader.conditions)
+        let health = VolumeHealth(set, leader.map, leader.scheduler, leader.conditions)
         return health.isHealthy && !health.has(.expired)
     }
 

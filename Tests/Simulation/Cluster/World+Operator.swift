@@ -24,8 +24,8 @@ extension World {
         guard let leader, oracle.ids.count < limit else { return false }
         let replication = anyPlacement
         let diskType = rules == nil ? "" : "ssd"
-        var pool = leader.connectedServers.filter {
-            !leader.isDrained($0) && $0.diskTypes.contains(diskType)
+        var pool = leader.map.connectedServers.filter {
+            !leader.map.isDrained($0) && $0.diskTypes.contains(diskType)
         }
         pool.shuffle(using: &generator)
         var chosen: [ConnectedServer] = []
@@ -95,7 +95,7 @@ extension World {
             timeline.spawn {
                 _ = await Executor(leader).vacuum([id], threshold: 0, queueTimeout: .seconds(5))
             }
-        case .drain: drain(leader.drains.isEmpty ? [machine] : [])
+        case .drain: drain(leader.map.drains.isEmpty ? [machine] : [])
         case .drainRack: drain(machines.filter { $0.location == machine.location })
         case .drainDirectory:
             guard machine.directories.count > 1 else { return false }
@@ -119,6 +119,11 @@ extension World {
         default: return useTool(command, id, machine)
         }
         return true
+    }
+
+    /// The running server of a machine as the leader knows it; `nil` if it is not connected.
+    func server(of machine: Machine) -> ConnectedServer? {
+        leader?.connections.first { $0 === machine.server?.connection }?.server
     }
 
     /// Drains these machines, and no others.
@@ -145,8 +150,7 @@ extension World {
 
     func setDrains(_ marks: [DirectoryID]) {
         propose(.setLegacyMembers(LegacyMembership.drained, marks.sorted()))
-        leader?.legacyMembership = register.legacyMembership
-        leader?.notifyStateChanged()
+        leader?.setDrained(drains)
     }
 
     /// What is asked of volume servers directly.
@@ -166,7 +170,7 @@ extension World {
         target.copy(id, from: machine, isHeld: command == .toolCopy) { [self] result in
             guard command == .toolCopy, case .success = result else { return }
             target.after(10 * millisecond) { [self] in
-                if let key = target.connection?.key { submit(.join(key), id) }
+                if let key = self.server(of: target.machine)?.key { submit(.join(key), id) }
             }
         }
         return true

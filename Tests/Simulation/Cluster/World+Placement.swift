@@ -12,20 +12,24 @@ extension World {
         if !job.remark.isEmpty { coverage.count("\(job.kind) beyond its place") }
         guard job.kind == .balance || job.kind == .drain, let source = job.source,
             let center = job.target?.location.dataCenter, center != source.location.dataCenter,
-            let set = ReplicaSet(job.volume, in: leader)
+            let set = ReplicaSet(job.volume, in: leader.map)
         else { return }
         let text = "a \(job.kind) takes volume \(set.id) to another data center"
         guard job.kind == .drain else { return fail(6, text) }
         guard !job.remark.isEmpty else { return fail(6, "\(text) without saying so") }
         guard set.isWellPlaced else { return }
-        let staying = set.members.filter { !leader.isDrained($0) }.map(\.server.location)
-        let free = leader.connections.filter {
-            !$0.facts.isSilent && !leader.isDrained($0.facts) && !$0.report.isFull
-                && $0.report.replicas.count < 12 && $0.report.replicas[set.id] == nil
-                && $0.report.absences[set.id] == nil
-        }.filter { candidate in
-            !set.members.contains { $0.server.failsWith(candidate.facts) }
-        }.map(\.facts.location)
+        let staying = set.members.filter { !leader.map.isDrained($0) }.map(\.server.location)
+        let map = leader.map
+        let diskType = set.members.first?.diskType ?? ""
+        let free = map.connectedServers.filter { server in
+            let hasRoom =
+                map.capacity(of: server.key, diskType: diskType).freeVolumes > 0
+                && map.volumes(on: server.key).count < 12
+            let hasTrace =
+                map.volumes(on: server.key).contains(set.id)
+                || map.absence(of: set.id, on: server.key) != nil
+            return hasRoom && !hasTrace && !set.members.contains { $0.server.failsWith(server) }
+        }.map(\.location)
         let replication = set.row.replication
         for (index, place) in free.enumerated()
         where place.dataCenter == source.location.dataCenter {

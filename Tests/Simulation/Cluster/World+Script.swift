@@ -86,7 +86,7 @@ extension World {
     /// The numbers of the running servers that have a volume.
     func holders(of id: VolumeID) -> [Int] { servers(with: id).map(\.machine.number) }
 
-    func key(_ number: Int) -> ServerKey { machines[number].server?.connection?.key ?? -1 }
+    func key(_ number: Int) -> ServerKey { server(of: machines[number])?.key ?? -1 }
 
     func contents(_ id: VolumeID, on number: Int) -> [Content]? {
         machines[number].server?.contents(id)
@@ -97,7 +97,7 @@ extension World {
         _ replication: UInt8, ttl: TimeToLive = .none, on numbers: [Int], mayMove: Bool = false,
         line: Int = #line
     ) throws -> VolumeID {
-        let servers = numbers.compactMap { machines[$0].server?.connection?.facts }
+        let servers = numbers.compactMap { server(of: machines[$0]) }
         let isAsked = createVolume(ReplicaPlacement(stored: replication), ttl: ttl, on: servers)
         try expect(isAsked, "the volume to be created", line: line)
         let id = VolumeID(oracle.ids.count)

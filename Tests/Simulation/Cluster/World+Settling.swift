@@ -147,7 +147,7 @@ extension World {
         let isDamaged =
             all.contains { $0.contains(.damaged) }
             || history.hasGarbledKey && holders.contains { hasGarbledRecord(id, on: $0) }
-        guard let set = ReplicaSet(id, in: leader),
+        guard let set = ReplicaSet(id, in: leader.map),
             isHealthy(set, leader) != isDamaged || history.ttl > 0
         else { return "its health is wrong" }
         return nil
@@ -172,8 +172,9 @@ extension World {
         guard let leader, !leader.conditions.isWarmingUp, leader.scheduler.running[id] == nil,
             !leader.scheduler.waiting.contains(where: { $0.volume == id })
         else { return }
-        let remedies = Remedies(leader, leader.scheduler, leader.conditions)
-        var commands = leader.connections.filter { $0.report.absences[id] == .failed }
+        let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
+        var commands = leader.map.connectedServers
+            .filter { leader.map.absence(of: id, on: $0.key) == .failed }
             .map { remedies.removal(ofUnopenable: id, on: $0.key) }
         if let health = health(of: id) {
             acceptGaps(of: health.set)

@@ -108,7 +108,7 @@ extension World {
     func divergeOnce() throws(Violation) {
         guard let leader, settings.balanceInterval == nil,
             !leader.scheduler.balance.isRunning,
-            let set = oracle.ids.compactMap({ ReplicaSet($0, in: leader) })
+            let set = oracle.ids.compactMap({ ReplicaSet($0, in: leader.map) })
                 .first(where: { $0.isAuditable && $0.row.ttl.isNone }),
             case let servers = set.members.compactMap({ machine(at: $0.server.url).server }),
             let server = pick(from: servers), let volume = server.volumes[set.id],

@@ -5,6 +5,7 @@ import Platform
 import ReplicaControl
 
 @testable import Cluster
+@testable import Master
 @testable import Needles
 
 /// A broken invariant, by its number in `docs/design/replication.md`.

@@ -1,4 +1,5 @@
 import Allocation
+import MasterSupport
 import Model
 import Platform
 import ReplicaControl

@@ -1,5 +1,4 @@
 import Cluster
-import ClusterClient
 import Model
 import ReplicaControl
 
@@ -218,29 +217,5 @@ final class ModelServer {
         status.history = ReplicaHistory(
             firstWrite: replica.volume.firstWrite ?? 0, formerSize: replica.formerSize)
         return status
-    }
-}
-
-/// The leader never calls a ``ModelServer``, because ``ModelJob`` changes it directly.
-struct NoPeer: VolumeServerPeer {
-    private static let refusal = PeerError(.unreachable, "the model has no network")
-
-    func call(_: ServerOperation, term: UInt64, progress: @escaping @Sendable (UInt64) -> Void)
-        async throws(PeerError) -> CallResult
-    { throw Self.refusal }
-
-    func perform(_: ShardOperation, progress: @escaping @Sendable (UInt64) -> Void)
-        async throws(StepError) -> ShardReply
-    { throw StepError(Self.refusal) }
-
-    func direct(
-        _: [Directive], timeout: Duration, progress: @escaping @Sendable (UInt64) -> Void,
-        receive: @escaping @Sendable (Int, DirectiveResult) -> Void
-    ) async throws(PeerError) { throw Self.refusal }
-
-    func deleteCollection(_: String) async throws(PeerError) { throw Self.refusal }
-    func version(timeout: Duration) async -> String? { nil }
-    func stat(_: NeedleKey, in: VolumeName) async -> FileStatus {
-        preconditionFailure("\(Self.refusal)")
     }
 }

@@ -217,21 +217,9 @@ package enum DrainKey {
 }
 
 extension ClusterMap {
-    package func isKnownHealthy(_ id: VolumeID) -> Bool { false }
-    package func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] { [] }
-    package func directoryRows(of server: ConnectedServer) -> [DirectoryRow] { server.directories }
-    package var formatBlockers: [StateFormat: String] { [:] }
-    package func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? { nil }
-    package func mayAddSlots(on server: ServerKey, diskType: String) -> Bool { false }
-
     /// Returns the size at which a volume on a server is full.
     func volumeSizeLimit(on server: ServerKey, diskType: String) -> UInt64 {
         min(volumeSizeLimit, preferredVolumeSize(on: server, diskType: diskType) ?? .max)
-    }
-
-    package var volumeIDs: [VolumeID] {
-        let open = connectedServers.flatMap { volumes(on: $0.key) + shardVolumes(on: $0.key) }
-        return Set(catalog.volumeIDs + open).sorted()
     }
 
     /// Returns the directories of a volume's members, as recorded in the catalog.

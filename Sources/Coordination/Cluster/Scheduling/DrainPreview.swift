@@ -58,8 +58,13 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
         }
     }
 
+    /// The verdicts of `base` do not cover the shards that are taken to have moved.
+    func isKnownHealthy(_ id: VolumeID) -> Bool { false }
+
     // MARK: Unchanged
 
+    var volumeIDs: [VolumeID] { base.volumeIDs }
+    var formatBlockers: [StateFormat: String] { base.formatBlockers }
     var catalog: Catalog { base.catalog }
     var legacyMembership: LegacyMembership { base.legacyMembership }
     var acceptedVolumeID: VolumeID { base.acceptedVolumeID }
@@ -75,6 +80,18 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     }
     func disks(of server: ServerKey, diskType: String) -> [DiskRoom] {
         base.disks(of: server, diskType: diskType)
+    }
+    func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
+        base.preferredVolumeSize(on: server, diskType: diskType)
+    }
+    func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {
+        base.mayAddSlots(on: server, diskType: diskType)
+    }
+    func directoryRows(of server: ConnectedServer) -> [DirectoryRow] {
+        base.directoryRows(of: server)
+    }
+    func unconvertedHolders(of id: VolumeID) -> [UnconvertedHolder] {
+        base.unconvertedHolders(of: id)
     }
     func replicas(of id: VolumeID) -> [ObservedReplica] { base.replicas(of: id) }
     func volumes(on server: ServerKey) -> [VolumeID] { base.volumes(on: server) }

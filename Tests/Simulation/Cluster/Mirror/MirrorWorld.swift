@@ -118,7 +118,7 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     {
         guard let leader = site.world.leader else { throw CancellationError() }
         let id = site.world.register.maxVolumeID + 1
-        let servers = leader.connections.map(\.facts)
+        let servers = leader.connections.compactMap(\.server)
         site.world.propose(.raiseMaxVolumeID(id))
         try await LeaderResources(site: site, leader: leader).create(
             id, ttl: ttl, replication: replication, among: servers)

@@ -144,9 +144,6 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
                 mirror.ledger.checkDeletion(of: id, on: self)
             }
             try await keeper().perform(request)
-            for server in world.machines.compactMap(\.server) {
-                server.after(world.pick(1...700) * millisecond) { server.statusChanged() }
-            }
         }
     }
 
@@ -260,7 +257,7 @@ struct LeaderResources: SiteResources {
     func createVolume(_ entry: CatalogEntry) async throws(StepError) {
         try await create(
             entry.volume, ttl: entry.ttl, replication: site.replication,
-            among: leader.connectedServers.shuffled(using: &world.generator))
+            among: leader.map.connectedServers.shuffled(using: &world.generator))
     }
 
     func create(
@@ -268,7 +265,7 @@ struct LeaderResources: SiteResources {
     ) async throws(StepError) {
         let info = VolumeInfo(
             id: id, collection: "", replication: .init(stored: replication), ttl: ttl, diskType: "")
-        let chosen = servers.filter { !leader.volumes(on: $0.key).contains(id) }.prefix(
+        let chosen = servers.filter { !leader.map.volumes(on: $0.key).contains(id) }.prefix(
             info.replication.copies)
         guard chosen.count == info.replication.copies else {
             throw StepError(.refused, "too few servers")
