@@ -3,8 +3,8 @@ import Model
 /// Every reason for which the simulator lets a key differ from what its clients were told.
 ///
 /// A check applies an excuse to one key, after it has found both the wrong content and the cause.
+/// `docs/design/lost-changes.md` describes all of them, in this order.
 enum Excuse: String, CaseIterable {
-    // These are the lost changes of `docs/design/lost-changes.md`.
     case mergeByClocks = "Merge by clocks"
     case damageBesideFailedWrite = "Damage beside a failed write"
     case unidentifiedDamage = "Unidentified damage"
@@ -18,33 +18,24 @@ enum Excuse: String, CaseIterable {
     case staleTail = "Tail from a stale replica"
     case shardsDeletedMeanwhile = "Shards deleted meanwhile"
 
-    /// Faults have left no current member; the ``Ledger`` still guards the copies on other disks.
     case noCurrentMember = "No current member"
-    /// The members were adopted as they were found; the ``Ledger`` still guards the other copies.
     case adoption = "Adoption"
-    /// A merge took a file that another cluster had written later.
     case foreignFile = "Foreign file"
-    /// Damage to the last records looked like a torn write.
     case damagedTail = "Damaged tail"
-    /// An index rebuild found the record of a change that had failed on that disk.
     case failedChange = "Failed change"
-    /// No journal that a conversion could read had the delete.
     case lostJournal = "Lost journal"
-    /// SeaweedFS's shards had too little parity left to restore the file.
     case damagedShards = "Damaged shards"
-    /// A forced decode has given the file up, and the store still denied having it at the last check.
     case deniedObject = "Denied object"
-    /// Only a removed member knew of a partial write, so the others are reported as diverged.
     case removedMember = "Removed member"
 
-    /// The excuses that `docs/design/lost-changes.md` lists, in its order.
-    static let documented = Array(allCases.prefix { $0 != .noCurrentMember })
+    /// The cases in which weed itself loses a change, each of which has a line in the guarantees.
+    static let lostChanges = Array(allCases.prefix { $0 != .noCurrentMember })
 
     /// How many keys an excuse may cover for each seed that ``bound(among:)`` allows.
     static let keysPerSeed = 4
 
     /// The share of seeds that may need the excuse, which is about twice the usual one.
-    private var share: Double {
+    var share: Double {
         switch self {
         case .noCurrentMember: 0.35
         case .damagedShards: 0.2

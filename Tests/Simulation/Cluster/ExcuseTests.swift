@@ -9,16 +9,21 @@ import Testing
             separator: "\n")
     }
 
-    @Test func theDesignListsTheSameLostChanges() throws {
-        let names = try lines(of: "docs/design/lost-changes.md").filter { $0.hasPrefix("| ") }
-            .map { String($0.dropFirst(2).prefix { $0 != "|" }.dropLast()) }
-        #expect(names.filter { $0 != "Case" } == Excuse.documented.map(\.rawValue))
+    @Test func theDesignListsEveryExcuseWithItsBound() throws {
+        let rows = try lines(of: "docs/design/lost-changes.md")
+            .filter { $0.hasPrefix("| ") && !$0.hasPrefix("| Case |") }
+            .map { $0.dropFirst(2).dropLast(2).split(separator: " | ") }
+        #expect(rows.map { String($0[0]) } == Excuse.allCases.map(\.rawValue))
+        for (row, excuse) in zip(rows, Excuse.allCases) {
+            let percent = try #require(row.last.flatMap { Double($0.dropLast(" %".count)) })
+            #expect(abs(percent - 100 * excuse.share) < 0.001, "\(excuse)")
+        }
     }
 
     @Test func theGuaranteesHaveALineForEachLostChange() throws {
         let section = try lines(of: "docs/guarantees.md").drop { $0 != "### A change can be lost" }
             .dropFirst().prefix { !$0.hasPrefix("#") }
-        #expect(section.count { $0.hasPrefix("- ") } == Excuse.documented.count)
+        #expect(section.count { $0.hasPrefix("- ") } == Excuse.lostChanges.count)
     }
 
     @Test(arguments: Excuse.allCases) func anExcuseForManyKeysOfOneSeedIsOverused(_ excuse: Excuse)
