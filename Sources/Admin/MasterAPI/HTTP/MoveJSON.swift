@@ -34,7 +34,7 @@ struct MoveReport: JSONFields {
 
     /// Creates a report for a move, drain or balance job; returns `nil` for other kinds of job.
     init?(_ job: Job) {
-        guard [.move, .drain, .balance].contains(job.kind) else { return nil }
+        guard job.kind.policy.moveReason != nil else { return nil }
         self.job = job
     }
 
@@ -44,7 +44,7 @@ struct MoveReport: JSONFields {
         json.field("collection", job.collection)
         json.field("source", job.source?.url ?? "")
         json.field("target", job.target?.url ?? "")
-        json.field("reason", job.kind == .move ? "asked" : job.kind.rawValue)
+        json.field("reason", job.kind.policy.moveReason ?? "")
         let running = job.isStoppable ? "copying" : "switching"
         json.field("state", job.state == .running ? running : job.state.rawValue)
         job.writeProgress(to: &json)

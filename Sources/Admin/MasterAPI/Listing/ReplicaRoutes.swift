@@ -231,10 +231,9 @@ extension VolumeHealth {
     var obstacle: String? {
         guard job == nil, let note else { return nil }
         if !note.obstacle.isEmpty { return note.obstacle }
-        let kinds: [Job.Kind] = [
-            .reconfigure, .repair, .rejoin, .placement, .prepare, .heal, .cleanup, .compare,
-            .rebuild, .convert, .rebase, .retire,
-        ]
-        return kinds.lazy.compactMap { note.errors[$0] }.first
+        let ranked = note.errors.compactMap { kind, text in
+            kind.policy.obstacleRank.map { (rank: $0, text: text) }
+        }
+        return ranked.min { $0.rank < $1.rank }?.text
     }
 }

@@ -135,6 +135,6 @@ struct ArrivalPlanner<Map: ClusterMap> {
     private var hasStepJustEnded: Bool {
         let since = now - RoomClaims.reportDelay
         return planner.scheduler.ended.reversed().prefix { $0.endedAt ?? since > since }
-            .contains(where: \.isStep)
+            .contains(where: \.kind.policy.isRuleStep)
     }
 }

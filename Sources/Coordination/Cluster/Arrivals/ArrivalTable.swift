@@ -62,10 +62,7 @@ struct ArrivalTable: Sendable {
 
 extension Scheduler {
     /// The running jobs that move, encode or tier a volume, and so may free room.
-    var runningSteps: [Job] { running.values.filter(\.isStep).sorted { $0.id < $1.id } }
-}
-
-extension Job {
-    /// Whether the job is of a kind that a rule's step starts.
-    var isStep: Bool { kind == .migrate || kind == .encode || kind == .tier }
+    var runningSteps: [Job] {
+        running.values.filter(\.kind.policy.isRuleStep).sorted { $0.id < $1.id }
+    }
 }

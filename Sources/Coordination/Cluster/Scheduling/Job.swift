@@ -246,7 +246,7 @@ package struct Job: Sendable {
     }
 
     /// Whether the job ends so soon by itself that nothing waits for a request to stop it.
-    var isBrief: Bool { load == .light && ![.expire, .join].contains(kind) }
+    var isBrief: Bool { load == .light && !kind.policy.mayWaitLong }
 
     /// Whether the job can be cancelled now, leaving at most an unfinished replica or unused
     /// shards behind.
@@ -271,8 +271,7 @@ package struct Job: Sendable {
     /// Whether the job must wait while a tool holds the admin lock.
     var yieldsToTools: Bool {
         if case .remove(_, _, isTool: true) = request { return false }
-        return kind.isMove || [.repair, .cleanup, .remove, .replication].contains(kind)
-            || [.encode, .tier, .decode, .convert, .rebuild, .rebase, .retire].contains(kind)
+        return kind.policy.adminLock == .waits
     }
 
     init(_ kind: Kind, _ set: ReplicaSet, _ steps: [Step], load: Load = .light) {

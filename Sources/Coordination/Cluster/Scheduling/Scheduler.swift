@@ -150,7 +150,7 @@ package struct Scheduler: Sendable {
     ///
     /// An expiry blocks assigns, and so does a vacuum while it is compacting.
     package func restriction(of id: VolumeID) -> Job.Kind? {
-        running[id].flatMap { $0.isCompacting || $0.kind == .expire ? $0.kind : nil }
+        running[id].flatMap { $0.isCompacting || $0.kind.policy.blocksAssigns ? $0.kind : nil }
     }
 
     /// The volumes whose ``restriction(of:)`` has changed since the last call.
@@ -543,9 +543,7 @@ package struct Scheduler: Sendable {
         if !job.kind.isControl { slotVersion += 1 }
         var note = notes[id] ?? VolumeSchedulingState()
         note.errors[job.kind] = error?.description
-        // These kinds of job back off even after a success, so that a slow disk cannot cause a
-        // rapid series of new epochs.
-        if error != nil || [.reconfigure, .notify, .heal, .prepare].contains(job.kind) {
+        if error != nil || job.kind.policy.backsOffAfterSuccess {
             note.backOffs[job.kind, default: BackOff()].add(job.kind, now: conditions.now)
         } else {
             note.backOffs[job.kind] = nil
@@ -564,9 +562,7 @@ package struct Scheduler: Sendable {
         job.ended = conditions.wallSeconds
         job.endedAt = conditions.now
         if awaited[job.id] != nil { awaited[job.id] = job }
-        // Omit successful routine jobs, which would push all others out of the list.
-        let isRoutine =
-            [.create, .audit].contains(job.kind) || job.kind == .vacuum && !job.hasCompacted
+        let isRoutine = job.kind.policy.isRoutine && !job.hasCompacted
         guard job.state != .done || !isRoutine else { return job }
         if ended.count >= Scheduler.endedLimit { ended.removeFirst() }
         ended.append(job)

@@ -168,17 +168,7 @@ struct BackOff: Sendable {
     private(set) var forgetAt = Duration.zero
 
     mutating func add(_ kind: Job.Kind, now: Duration) {
-        let (first, longest): (Duration, Duration) =
-            switch kind {
-            case .record, .reconfigure, .notify: (.milliseconds(25), .seconds(3))
-            case .rejoin, .cleanup, .delete: (.milliseconds(500), .seconds(60))
-            case .vacuum, .expire: (.seconds(900), .seconds(86_400))
-            case .encode, .tier: (.seconds(60), .seconds(21_600))
-            // Merges are not retried, but status needs the failure until an operator looks.
-            case .merge: (.seconds(300), .seconds(600))
-            case .heal: (.seconds(10), .seconds(3600))
-            default: (.seconds(2), .seconds(600))
-            }
+        let (first, longest) = kind.policy.retry.pauses
         let pause = min(first * (1 << min(tries, 16)), longest)
         tries += 1
         retryAt = now + pause

@@ -51,7 +51,6 @@ struct JobRun: Sendable {
     static func run(_ job: Job, _ environment: any ClusterEnvironment) async -> StepError? {
         var run = JobRun(job: job, environment: environment)
         let name = job.logName
-        let isRoutine = job.kind.isControl || [.create, .vacuum, .heal, .audit].contains(job.kind)
         if job.load == .transfer { environment.log(.info, "\(name) started") }
         if !job.remark.isEmpty { environment.log(.warning, "\(name): \(job.remark)") }
         do throws(StepError) {
@@ -61,7 +60,7 @@ struct JobRun: Sendable {
                 try await run.performOrReplan(step)
                 run.position += 1
             }
-            environment.log(isRoutine ? .debug : .info, "\(name) done")
+            environment.log(job.kind.policy.isQuiet ? .debug : .info, "\(name) done")
             return nil
         } catch {
             environment.logFailure(of: job, error)
@@ -126,10 +125,10 @@ struct JobRun: Sendable {
 
     /// Returns whether the job's change of the catalog gives up files that the volume has had.
     private func givesUpFiles() throws(StepError) -> Bool {
-        switch job.kind {
-        case .forget, .accept: try currentReplicas().members.isEmpty
-        case .delete: try currentReplicas().isLive
-        default: false
+        switch job.kind.policy.loss {
+        case .never: false
+        case .ifNoMemberIsConnected: try currentReplicas().members.isEmpty
+        case .ifVolumeIsLive: try currentReplicas().isLive
         }
     }
 
