@@ -21,7 +21,33 @@ final class Planner<Map: ClusterMap> {
 
     var targets: Targets<Map> { Targets(planner: self) }
 
+    /// Plans the job for a request against the current cluster state.
+    func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+        try waitingForRoom { planner throws(Obstacle) in
+            try RequestPlanner(planner: planner).plan(request, for: id)
+        }
+    }
+
     // MARK: Adding replicas
+
+    /// Plans to add one member to a volume that is not whole, without the repair delay.
+    func replacement(in set: ReplicaSet) throws(Obstacle) -> Job {
+        if ReplicaEvidence(set).mayMembersBeStale {
+            throw Obstacle(
+                conditions.isWarmingUp ? .busy : .refused,
+                "these masters have not seen all replicas of volume \(set.id), so those on "
+                    + "\(set.urls) may be stale: start the other servers, or give up their changes "
+                    + "(weed volume accept \(set.id))")
+        }
+        if set.responsive.count >= set.wanted {
+            // Enough members are responding, so give up the missing ones instead of replacing them.
+            var row = set.row
+            row.abandonMissing(of: set)
+            return Job(.repair, set, [.record(.put(row))])
+        }
+        if let job = rejoin(set) ?? readmission(set) { return job }
+        return try repair(set)
+    }
 
     /// Plans a job that brings a *leftover* replica up to date and makes it a member.
     ///
@@ -254,6 +280,27 @@ final class Planner<Map: ClusterMap> {
         return job
     }
 
+    /// Plans to commit a setting and drop surplus members; the checker then adds or moves replicas.
+    func resize(_ set: ReplicaSet, to replication: ReplicaPlacement, domain: FailureDomain? = nil)
+        throws(Obstacle) -> Job
+    {
+        if replication.copies > set.members.count { try requireCatalog(set) }
+        var staying = set.members
+        while staying.count > replication.copies {
+            let surplus = leastUseful(staying, replication).directory
+            staying.removeAll { $0.directory == surplus }
+        }
+        let drop = set.members.map(\.directory).filter { id in
+            !staying.contains { $0.directory == id }
+        }
+        var steps: [Step] = drop.isEmpty ? [] : [.verify(without: drop)]
+        steps.append(
+            .reconfigure(MemberChange(drop: drop, replication: replication, domain: domain)))
+        steps += drop.map { .remove($0, .proof) }
+        if !set.supports(.directives) { steps.append(.configure(replication)) }
+        return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
+    }
+
     // MARK: Moves
 
     func drain(_ member: ObservedReplica, of set: ReplicaSet) throws(Obstacle) -> Job {
@@ -424,6 +471,41 @@ final class Planner<Map: ClusterMap> {
         }
     }
 
+    func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
+        guard set.lacksMembers || set.responsive.count < set.members.count else { return }
+        let all = max(set.row.members.count, set.wanted)
+        let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
+        throw Obstacle(
+            isComing ? .busy : .refused,
+            "only \(set.responsive.count) of the \(all) replicas of volume "
+                + "\(set.id) are connected: start the other servers, or repair it first; if no "
+                + "server is eligible for that, go on without them (weed volume accept \(set.id))")
+    }
+
+    /// Throws if a merge may still need the tombstones that a compaction drops.
+    func requireCompactable(_ set: ReplicaSet) throws(Obstacle) {
+        if case let site = map.catalog.site.state, site.role == .fenced, let reason = site.refusal()
+        {
+            throw Obstacle(.refused, reason)
+        }
+        if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
+            throw Obstacle(
+                .refused,
+                "the replica on \(other.server.url) may differ from the members: see weed cluster status"
+            )
+        }
+        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1 {
+            throw set.row.hasDiverged
+                ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
+                : Obstacle(.busy, "its replicas are being compared")
+        }
+        guard set.isActive else {
+            let error = scheduler.notes[set.id]?.errors[.reconfigure]
+            throw Obstacle(
+                error == nil ? .busy : .refused, error ?? "its replicas are being reconciled")
+        }
+    }
+
     static func cannotMove(_ server: ConnectedServer) -> String {
         "\(server.url) does not support moves (it runs SeaweedFS or an earlier release): upgrade "
             + "it, or use volume.move in the SeaweedFS shell"
@@ -471,4 +553,9 @@ extension ObservedReplica {
             info.isReadOnly ? 1 : 0
         )
     }
+}
+
+extension ReplicaSet {
+    /// The connected members' addresses, for messages.
+    var urls: String { members.map(\.server.url).joined(separator: ", ") }
 }

@@ -8,7 +8,9 @@ extension JobRequest {
     fileprivate var appliesToDeletedVolume: Bool {
         switch self {
         case .discardShards, .delete, .deleteInCollection, .remove, .accept: true
-        default: false
+        case .create, .move, .changeDiskType, .repair, .setReplication, .join, .discard, .merge,
+            .forget, .vacuum, .audit, .encode, .decode, .verifyShards, .tier:
+            false
         }
     }
 
@@ -34,14 +36,16 @@ extension JobRequest {
     }
 }
 
-extension Planner {
-    /// Plans the job for a request against the current cluster state.
-    func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
-        try waitingForRoom { planner throws(Obstacle) in try planner.planNow(request, for: id) }
-    }
+/// Turns a ``JobRequest`` into a job, or refuses it.
+///
+/// The steps that the leader also takes by itself, such as a move, come from ``Planner``.
+struct RequestPlanner<Map: ClusterMap> {
+    let planner: Planner<Map>
+
+    private var map: Map { planner.map }
 
     /// Plans the requests that need no row, and passes on the others.
-    private func planNow(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
+    func plan(_ request: JobRequest, for id: VolumeID) throws(Obstacle) -> Job {
         if case .create(let info, let servers, let preallocate, let timeout) = request {
             return try create(
                 info, servers, .create(servers, preallocate: preallocate, timeout: timeout))
@@ -54,7 +58,7 @@ extension Planner {
             return try planOutsideCatalog(request, for: set)
         }
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
-        if let job = try ExtractionPlanner(planner: self, set: set).plan(request) { return job }
+        if let job = try ExtractionPlanner(planner: planner, set: set).plan(request) { return job }
         guard set.isLive || request.appliesToDeletedVolume else {
             throw Obstacle(.notFound, "volume \(id) was deleted")
         }
@@ -76,7 +80,7 @@ extension Planner {
     }
 
     private func plan(_ request: JobRequest, for set: ReplicaSet) throws(Obstacle) -> Job {
-        let encodings = EncodingPlanner(planner: self, set: set)
+        let encodings = EncodingPlanner(planner: planner, set: set)
         switch request {
         case .create, .discard: preconditionFailure("\(request.kind) needs no row")
         case .discardShards: return try encodings.discardShards()
@@ -90,23 +94,23 @@ extension Planner {
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
         case .changeDiskType(let type):
-            try requireWhole(set)
-            let migration = MigrationPlanner(planner: self, set: set.targeting(type))
+            try planner.requireWhole(set)
+            let migration = MigrationPlanner(planner: planner, set: set.targeting(type))
             var idle = Job(.move, set, [])
             idle.remark = "it is already on \(DiskTypeName.shown(type))"
             return try migration.requestedMove() ?? idle
         case .vacuum(let threshold, let isAutomatic):
-            let policy = VacuumPolicy(map: map, conditions: conditions, usual: threshold)
+            let policy = VacuumPolicy(map: map, conditions: planner.conditions, usual: threshold)
             return try vacuum(set, isAutomatic ? policy.threshold(for: set) : threshold)
         case .audit: return Job(.audit, set, [.audit], load: .differences)
         case .encode(let ratio, _, let domain): return try encodings.encode(ratio, domain: domain)
         case .decode(let force):
-            return try DecodingPlanner(planner: self, set: set).decode(force: force)
-        case .tier: return try TierPlanner(planner: self, set: set).tier()
+            return try DecodingPlanner(planner: planner, set: set).decode(force: force)
+        case .tier: return try TierPlanner(planner: planner, set: set).tier()
         case .verifyShards:
             return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
         case .repair where set.isEncoded: return try encodings.repair()
-        case .repair: return set.isWhole ? Job(.repair, set, []) : try replacement(in: set)
+        case .repair: return set.isWhole ? Job(.repair, set, []) : try planner.replacement(in: set)
         case .forget: return try forget(set)
         }
     }
@@ -137,25 +141,6 @@ extension Planner {
         return Job(.forget, set, [.record(.drop(id, revision: set.row.revision))])
     }
 
-    /// Plans to add one member to a volume that is not whole, without the repair delay.
-    func replacement(in set: ReplicaSet) throws(Obstacle) -> Job {
-        if ReplicaEvidence(set).mayMembersBeStale {
-            throw Obstacle(
-                conditions.isWarmingUp ? .busy : .refused,
-                "these masters have not seen all replicas of volume \(set.id), so those on "
-                    + "\(set.urls) may be stale: start the other servers, or give up their changes "
-                    + "(weed volume accept \(set.id))")
-        }
-        if set.responsive.count >= set.wanted {
-            // Enough members are responding, so give up the missing ones instead of replacing them.
-            var row = set.row
-            row.abandonMissing(of: set)
-            return Job(.repair, set, [.record(.put(row))])
-        }
-        if let job = rejoin(set) ?? readmission(set) { return job }
-        return try repair(set)
-    }
-
     private func connected(_ key: ServerKey) throws(Obstacle) -> ConnectedServer {
         guard let server = map.server(key) else {
             throw Obstacle(.invalid, "a volume server of the request has disconnected")
@@ -169,17 +154,6 @@ extension Planner {
             throw Obstacle(.notFound, "volume \(set.id) is not on \(try connected(key).url)")
         }
         return replica
-    }
-
-    func requireAllMembers(_ set: ReplicaSet) throws(Obstacle) {
-        guard set.lacksMembers || set.responsive.count < set.members.count else { return }
-        let all = max(set.row.members.count, set.wanted)
-        let isComing = conditions.isWarmingUp || set.missing.contains { $0.absence == .opening }
-        throw Obstacle(
-            isComing ? .busy : .refused,
-            "only \(set.responsive.count) of the \(all) replicas of volume "
-                + "\(set.id) are connected: start the other servers, or repair it first; if no "
-                + "server is eligible for that, go on without them (weed volume accept \(set.id))")
     }
 
     private func create(_ info: VolumeInfo, _ keys: [ServerKey], _ step: Step) throws(Obstacle)
@@ -218,20 +192,22 @@ extension Planner {
         guard let member = set.members.first(where: { $0.server.key == key }) else {
             throw Obstacle(.refused, "\(try connected(key).url) has no current replica of it")
         }
-        try checkMovable(set)
+        try planner.checkMovable(set)
         let set = set.targeting(member.diskType)
         let others = set.members.filter { $0.server.key != key }
         guard let wanted else {
-            let target = try targets.choose(
+            let target = try planner.targets.choose(
                 for: set, staying: others, near: member.server.location.dataCenter,
                 mustComplete: false, level: .directives)
-            return move(.move, member, of: set, to: target)
+            return planner.move(.move, member, of: set, to: target)
         }
         let target = try connected(wanted)
         guard target.supports(.directives) else {
-            throw Obstacle(.refused, Planner.cannotMove(target))
+            throw Obstacle(.refused, Planner<Map>.cannotMove(target))
         }
-        if let why = targets.whyIneligible(target, for: set) { throw Obstacle(.refused, why) }
+        if let why = planner.targets.whyIneligible(target, for: set) {
+            throw Obstacle(.refused, why)
+        }
         let replication = set.row.replication
         let staying = others.filter { !map.isDrained($0) }.map(\.server.location)
         guard replication.fit(staying + [target.location]) > replication.fit(staying) else {
@@ -239,20 +215,20 @@ extension Planner {
                 .refused,
                 "replication \(replication) does not allow it: \(Targets<Map>.misplaced(target))")
         }
-        return move(.move, member, of: set, to: target)
+        return planner.move(.move, member, of: set, to: target)
     }
 
     /// Plans a change of the replication setting that an operator has asked for.
     private func change(_ set: ReplicaSet, to replication: ReplicaPlacement) throws(Obstacle) -> Job
     {
-        let shards = ShardPlanner(planner: self, set: set)
+        let shards = ShardPlanner(planner: planner, set: set)
         guard replication != set.row.replication || set.members.count > replication.copies else {
             guard let domain = try shards.domain(following: replication) else {
                 return Job(.replication, set, [])
             }
             return Job(.replication, set, [.reconfigure(MemberChange(domain: domain))])
         }
-        try requireAllMembers(set)
+        try planner.requireAllMembers(set)
         if set.isEncoded, !set.isTiered, replication.copies == 1, set.members.count > 1 {
             throw Obstacle(
                 .refused,
@@ -260,30 +236,10 @@ extension Planner {
                     + "two: decode it first (weed volume decode \(set.id))")
         }
         if replication.copies > 1 {
-            try ThinReplicaPlanner(planner: self, set: set).requireLasting(replication)
+            try ThinReplicaPlanner(planner: planner, set: set).requireLasting(replication)
         }
-        return try resize(set, to: replication, domain: shards.domain(following: replication))
-    }
-
-    /// Plans to commit a setting and drop surplus members; the checker then adds or moves replicas.
-    func resize(_ set: ReplicaSet, to replication: ReplicaPlacement, domain: FailureDomain? = nil)
-        throws(Obstacle) -> Job
-    {
-        if replication.copies > set.members.count { try requireCatalog(set) }
-        var staying = set.members
-        while staying.count > replication.copies {
-            let surplus = leastUseful(staying, replication).directory
-            staying.removeAll { $0.directory == surplus }
-        }
-        let drop = set.members.map(\.directory).filter { id in
-            !staying.contains { $0.directory == id }
-        }
-        var steps: [Step] = drop.isEmpty ? [] : [.verify(without: drop)]
-        steps.append(
-            .reconfigure(MemberChange(drop: drop, replication: replication, domain: domain)))
-        steps += drop.map { .remove($0, .proof) }
-        if !set.supports(.directives) { steps.append(.configure(replication)) }
-        return Job(.replication, set, steps, load: drop.isEmpty ? .light : .scan)
+        return try planner.resize(
+            set, to: replication, domain: shards.domain(following: replication))
     }
 
     private func join(_ key: ServerKey, _ set: ReplicaSet) throws(Obstacle) -> Job {
@@ -327,7 +283,7 @@ extension Planner {
         var steps: [Step] = []
         if isTool, victim.role == .member {
             // A tool's copies are full replicas, and the checker's rebase waits for its lock.
-            let rebase = EncodingDriver(planner: self, set: set).rebasing(without: id)
+            let rebase = EncodingDriver(planner: planner, set: set).rebasing(without: id)
             try ToolRules(set: set).checkRemoval(of: victim, rebases: rebase != nil)
             steps += rebase?.steps ?? []
         }
@@ -370,7 +326,7 @@ extension Planner {
         row.delete(including: here.map(\.directory))
         var job = Job(
             .delete, set, [.record(.put(row))] + here.map { .remove($0.directory, .force) })
-        let freezing = ExtractionPlanner(planner: self, set: set).freezingOfLateHolders
+        let freezing = ExtractionPlanner(planner: planner, set: set).freezingOfLateHolders
         if !set.shards.isEmpty || !freezing.isEmpty {
             job.steps += freezing + [.erasure(.removeRetired)]
             if set.shards.allSatisfy({ $0.status.collection.isExactly(row.collection) }) {
@@ -389,8 +345,8 @@ extension Planner {
     }
 
     private func merge(_ set: ReplicaSet, including key: ServerKey?) throws(Obstacle) -> Job {
-        try requireCatalog(set)
-        try requireAllMembers(set)
+        try planner.requireCatalog(set)
+        try planner.requireAllMembers(set)
         var all = set.members
         if let key { all.append(try replica(on: key, of: set)) }
         if let legacy = all.first(where: { !$0.supports(.directives) }) {
@@ -443,13 +399,13 @@ extension Planner {
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }
-        try requireCompactable(set)
+        try planner.requireCompactable(set)
         guard !set.isEncoded else {
             return Job(.vacuum, set, [.plan(.vacuum(threshold: threshold))], load: .compaction)
         }
         var job = Job(.vacuum, set, [.compact(threshold: threshold)], load: .compaction)
         guard set.members.contains(where: { $0.reclaimableShare > threshold }) else { return job }
-        let rewrites = RewritePlanner(planner: self, set: set, isTemporary: true)
+        let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         for member in set.members {
             // Without a site the server still tries, because it can give up its reserve file.
             let site = rewrites.sites(for: member).first ?? rewrites.home(of: member)
@@ -459,33 +415,4 @@ extension Planner {
         }
         return job
     }
-
-    /// Throws if a merge may still need the tombstones that a compaction drops.
-    func requireCompactable(_ set: ReplicaSet) throws(Obstacle) {
-        if case let site = map.catalog.site.state, site.role == .fenced, let reason = site.refusal()
-        {
-            throw Obstacle(.refused, reason)
-        }
-        if let other = ReplicaEvidence(set).unproven.first(where: { mayHaveUniqueFiles($0, set) }) {
-            throw Obstacle(
-                .refused,
-                "the replica on \(other.server.url) may differ from the members: see weed cluster status"
-            )
-        }
-        if set.row.mode == .compatibility, set.supports(.directives), set.members.count > 1 {
-            throw set.row.hasDiverged
-                ? Obstacle(.refused, "its replicas differ: see weed volume merge \(set.id)")
-                : Obstacle(.busy, "its replicas are being compared")
-        }
-        guard set.isActive else {
-            let error = scheduler.notes[set.id]?.errors[.reconfigure]
-            throw Obstacle(
-                error == nil ? .busy : .refused, error ?? "its replicas are being reconciled")
-        }
-    }
-}
-
-extension ReplicaSet {
-    /// The connected members' addresses, for messages.
-    var urls: String { members.map(\.server.url).joined(separator: ", ") }
 }
