@@ -197,6 +197,12 @@ extension MasterPb_DescribeSiteResponse {
 }
 
 extension MasterPb_ChangeSiteRequest {
+    /// The values of the field `kind`, which decides what `number` and `flag` mean.
+    private enum Kind: String {
+        case join, setMaxLag, yield, follow, promote, detach
+        case createVolume, deleteVolume, forgetVolume
+    }
+
     package init(_ request: SiteRequest) {
         self.init()
         expected = request.expected.words
@@ -204,53 +210,51 @@ extension MasterPb_ChangeSiteRequest {
         maxFileKey = request.partnerIDs.key
         if let profile = request.partner { partner = .init(profile) }
         if let key = request.largestKey { largestKey = key }
-        switch request.change {
+        setChange(request.change)
+    }
+
+    private mutating func setChange(_ change: SiteRequest.Change) {
+        switch change {
         case .join(let state, let limit, let isSeeded):
-            kind = "join"
+            set(.join, number: limit, flag: isSeeded)
             site = state.words
-            number = limit
-            flag = isSeeded
-        case .setMaxLag(let limit):
-            kind = "setMaxLag"
-            number = limit
-        case .yield(let generation, let isPlanned):
-            kind = "yield"
-            number = generation
-            flag = isPlanned
-        case .follow(let isResolved):
-            kind = "follow"
-            flag = isResolved
+        case .setMaxLag(let limit): set(.setMaxLag, number: limit)
+        case .yield(let generation, let isPlanned): set(.yield, number: generation, flag: isPlanned)
+        case .follow(let isResolved): set(.follow, flag: isResolved)
         case .promote(let generation, let isPlanned):
-            kind = "promote"
-            number = generation
-            flag = isPlanned
-        case .detach: kind = "detach"
+            set(.promote, number: generation, flag: isPlanned)
+        case .detach: set(.detach)
         case .createVolume(let entry):
-            kind = "createVolume"
+            set(.createVolume)
             volume = .init(entry)
-        case .deleteVolume(let id):
-            kind = "deleteVolume"
-            number = UInt64(id)
-        case .forgetVolume(let id):
-            kind = "forgetVolume"
-            number = UInt64(id)
+        case .deleteVolume(let id): set(.deleteVolume, number: UInt64(id))
+        case .forgetVolume(let id): set(.forgetVolume, number: UInt64(id))
+        }
+    }
+
+    private mutating func set(_ kind: Kind, number: UInt64 = 0, flag: Bool = false) {
+        self.kind = kind.rawValue
+        self.number = number
+        self.flag = flag
+    }
+
+    /// The change, or `nil` if this release does not know it, or if its values are invalid.
+    private var change: SiteRequest.Change? {
+        switch Kind(rawValue: kind) {
+        case .join: SiteState(words: site).map { .join($0, maxLag: number, isSeeded: flag) }
+        case .setMaxLag: .setMaxLag(number)
+        case .yield: .yield(number, isPlanned: flag)
+        case .follow: .follow(isResolved: flag)
+        case .promote: .promote(number, isPlanned: flag)
+        case .detach: .detach
+        case .createVolume: .createVolume(volume.decoded)
+        case .deleteVolume: VolumeID(exactly: number).map { .deleteVolume($0) }
+        case .forgetVolume: VolumeID(exactly: number).map { .forgetVolume($0) }
+        case nil: nil
         }
     }
 
     package func decoded() throws(StepError) -> SiteRequest {
-        let change: SiteRequest.Change? =
-            switch kind {
-            case "join": SiteState(words: site).map { .join($0, maxLag: number, isSeeded: flag) }
-            case "setMaxLag": .setMaxLag(number)
-            case "yield": .yield(number, isPlanned: flag)
-            case "follow": .follow(isResolved: flag)
-            case "promote": .promote(number, isPlanned: flag)
-            case "detach": .detach
-            case "createVolume": .createVolume(volume.decoded)
-            case "deleteVolume": VolumeID(exactly: number).map { .deleteVolume($0) }
-            case "forgetVolume": VolumeID(exactly: number).map { .forgetVolume($0) }
-            default: nil
-            }
         var request = SiteRequest(
             try StepError.known(change, "change"),
             expecting: try StepError.known(SiteState(words: expected), "role"),
