@@ -7,9 +7,7 @@ struct SuggestedCommands: Sendable {
     let master: String?
 
     /// Returns a `weed` command line in backquotes.
-    func weed(_ words: String) -> String {
-        "`weed \(words)\(master.map { " -master=\($0.shellWord)" } ?? "")`"
-    }
+    func weed(_ words: String) -> String { PrintedCommand.weed(words, master: master) }
 
     /// Returns the command that restores `selection`, which are volume ids or file ids.
     func restore(_ selection: String, from generation: Int, _ flags: [String] = []) -> String {

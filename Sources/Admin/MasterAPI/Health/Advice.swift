@@ -28,7 +28,7 @@ struct Advice {
         self.blockers = blockers
     }
 
-    func command(_ words: String) -> String { "`weed \(words) -master=\(master.shellWord)`" }
+    func command(_ words: String) -> String { PrintedCommand.weed(words, master: master) }
 
     var remedies: Remedies<Topology> { Remedies(view.topology, view.scheduler, view.conditions) }
 

@@ -7,7 +7,7 @@ struct NamedVolumes: CustomStringConvertible {
     let total: Int
 
     /// The command's arguments.
-    var description: String { ids.map(String.init).joined(separator: " ") }
+    var description: String { ids.arguments }
 
     var count: String { Quantity.count(ids.count, "volume") }
 

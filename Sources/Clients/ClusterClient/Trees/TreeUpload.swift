@@ -97,7 +97,7 @@ package final class TreeUpload: Sendable {
             uploader.cluster.console?.notice(
                 "\(path) is a directory now; its earlier id \(id) stays stored")
         }
-        // The list keeps the exact time, which the original of a moved tree still has.
+        // The list keeps the exact time, which a copy of the tree may have rounded.
         if let exact = listed?.attributes, exact.isSaved(as: attributes) {
             entry.attributes?.nanoseconds = exact.nanoseconds
         }

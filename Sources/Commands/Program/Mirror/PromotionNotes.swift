@@ -34,11 +34,6 @@ struct PromotionNotes {
             + (names.isEmpty ? "" : " (collection: \(names.joined(separator: ", ")))")
     }
 
-    /// The listed ones among them, as the arguments of a command.
-    private var deletedIDs: String {
-        findings.deletedVolumes.map(String.init).joined(separator: " ")
-    }
-
     /// What is missing or comes back if the site goes on without the other one.
     var shortfalls: [String] {
         switch status.state.role {
@@ -80,7 +75,8 @@ struct PromotionNotes {
         return [
             "it drops the last copy of \(deleted(findings.deletedCount)); to bring back "
                 + "\(Quantity.count(findings.deletedVolumes.count, "volume")), first run "
-                + "`weed mirror resolve \(masterFlag) -keep -dir=resolved \(deletedIDs)`"
+                + "`weed mirror resolve \(masterFlag) -keep -dir=resolved "
+                + "\(findings.deletedVolumes.arguments)`"
         ]
     }
 

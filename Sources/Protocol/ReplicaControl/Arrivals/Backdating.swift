@@ -1,12 +1,12 @@
 package import Model
 
-/// Asks a server to give a copied replica the age of its original.
+/// Asks a server to give a copied replica the age of the volume that it was copied from.
 package struct Backdating: Sendable, Hashable {
     package var volume: VolumeID
     package var openID: OpenID
     /// The digest that the replica must still have, so that no later upload loses its date.
     package var digest: ReplicaDigest
-    /// The Unix second of the original's last upload.
+    /// The Unix second of the source volume's last upload.
     package var lastWrite: UInt64
 
     package init(volume: VolumeID, openID: OpenID, digest: ReplicaDigest, lastWrite: UInt64) {

@@ -33,10 +33,6 @@ package struct MirrorAdvice: Sendable {
         return "-master=\(own)" + (needsPeer && status.partner == nil ? " -peer=\(other)" : "")
     }
 
-    private static func words(_ ids: [VolumeID]) -> String {
-        ids.map(String.init).joined(separator: " ")
-    }
-
     /// Returns the remedy for an old primary, which `flags` name together with the new one.
     package static func wayBack(_ flags: String) -> String {
         "`weed mirror resolve \(flags) -keepUploads -dir=resolved` adds its uploads to the primary, "
@@ -45,7 +41,7 @@ package struct MirrorAdvice: Sendable {
 
     /// Returns the remedy for volumes whose replicas on this site are lost.
     package func refill(_ ids: [VolumeID]) -> String {
-        let command = "`weed mirror refill \(flags()) \(Self.words(ids))`"
+        let command = "`weed mirror refill \(flags()) \(ids.arguments)`"
         let volumes = Quantity.count(ids.count, "volume")
         switch status.state.role {
         case .standby: return "\(command) has \(volumes) copied from the primary again"
@@ -62,7 +58,7 @@ package struct MirrorAdvice: Sendable {
         case .standby: "The mirror process copies them again"
         case .primary:
             "To copy them from the standby, with any files that it disputes: "
-                + "`weed mirror refill \(flags()) \(Self.words(ids))`"
+                + "`weed mirror refill \(flags()) \(ids.arguments)`"
         case .fenced, .none: nil
         }
     }
@@ -96,7 +92,7 @@ package struct MirrorAdvice: Sendable {
         let files = Quantity.count(findings.disputedFiles, "file")
         func resolve(_ choice: String) -> String {
             "`weed mirror resolve \(flags(ofPrimary: false)) \(choice) "
-                + "\(Self.words(findings.disputedVolumes))`"
+                + "\(findings.disputedVolumes.arguments)`"
         }
         return MirrorConcern(
             title: "The standby keeps \(files) that the primary may have lost",
@@ -115,7 +111,7 @@ package struct MirrorAdvice: Sendable {
                 + "from the standby",
             remedy:
                 "`weed volume verify \(flags(ofPrimary: true, needsPeer: false)) "
-                + "\(Self.words(findings.damagedVolumes))` names them. Upload them again, or delete them."
+                + "\(findings.damagedVolumes.arguments)` names them. Upload them again, or delete them."
         )
     }
 
