@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// A small document in the Raft state, which masters of earlier releases keep without reading it.
 ///
@@ -32,10 +32,15 @@ package enum MasterNote: UInt32, Sendable, CaseIterable {
         return .setLegacyMembers(id, words)
     }
 
+    /// Returns the note as it is stored, which takes no time and shows whether it has changed.
+    package func words(in state: MasterState) -> [DirectoryID] {
+        state.legacyMembership.members[id] ?? []
+    }
+
     /// Returns the note's bytes, of which there are none if it is missing or malformed.
     package func bytes(in state: MasterState) -> [UInt8] {
-        guard let words = state.legacyMembership.members[id], let length = words.first?.bits
-        else { return [] }
+        let words = words(in: state)
+        guard let length = words.first?.bits else { return [] }
         let bytes = words.dropFirst().flatMap { word in
             (0..<Self.bytesPerWord).reversed().map {
                 UInt8(truncatingIfNeeded: word.bits >> UInt64(8 * $0))

@@ -34,7 +34,7 @@ struct LeaderState {
     var unplacedUploads = UnplacedUploads()
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
-    /// Whether a new list of active drains is being committed; other updates of the list must wait.
+    /// Whether a change of the drains or of a ``MasterNote`` is being committed; others must wait.
     var isChangingTable = false
     /// The volumes whose ``LegacyMembership`` entry the leader has yet to check against the
     /// catalog.

@@ -52,13 +52,18 @@ struct LeaderSite: SiteResources {
 
     var defaultReplication: ReplicaPlacement { core.configuration.defaultReplication }
 
-    var note: SiteNote { SiteNote(stored: MasterNote.site.bytes(in: core.consensus.state)) }
+    var note: SiteNote {
+        let state = core.consensus.state
+        let memory = core.shared.withLock { $0.leader?.site }
+        return memory?.note(in: state, decode: SiteNote.init(stored:))
+            ?? SiteNote(stored: MasterNote.site.bytes(in: state))
+    }
 
-    func store(_ note: SiteNote) async throws(StepError) {
+    func changeNote(_ change: (SiteNote) -> SiteNote) async throws(StepError) {
         do {
-            _ = try await core.consensus.propose(MasterNote.site.command(writing: note.stored))
+            try await core.changeNote(.site) { change(SiteNote(stored: $0)).stored }
         } catch {
-            throw StepError(.failed, "cannot store what is known of the other site: \(error)")
+            throw StepError(.failed, "cannot store what is known of the other site: \(error.text)")
         }
     }
 

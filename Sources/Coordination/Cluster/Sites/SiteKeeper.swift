@@ -12,7 +12,8 @@ package protocol SiteResources: Sendable {
     var defaultReplication: ReplicaPlacement { get }
     /// The committed note.
     var note: SiteNote { get }
-    func store(_ note: SiteNote) async throws(StepError)
+    /// Commits what `change` makes of the note; no other change comes in between.
+    func changeNote(_ change: (SiteNote) -> SiteNote) async throws(StepError)
     /// Ensures that no master gives out these ids, or smaller ones, from now on.
     func raise(to ids: UsedIDs) async throws(StepError)
     /// Skips the volume ids that a site out of reach may have given out.
@@ -58,10 +59,8 @@ package struct SiteKeeper: Sendable {
         var overview = SiteOverview()
         overview.unixSeconds = now.wallMicros / 1_000_000
         let note = resources.note.valid(in: record.state)
-        let profile = SiteProfile(
-            masters: resources.masters,
-            rules: ["-defaultReplication=\(resources.defaultReplication)"]
-                + memory.lines(of: catalog.rules))
+        let profile = memory.profile(
+            masters: resources.masters, resources.defaultReplication, catalog.rules)
         overview.status = memory.status(record, note, now)
         overview.defaultReplication = resources.defaultReplication
         overview.profileDigest = profile.digest
@@ -118,10 +117,10 @@ package struct SiteKeeper: Sendable {
     private func updateNote(in state: SiteState, _ update: (inout SiteNote) -> Void)
         async throws(StepError)
     {
-        let old = resources.note.valid(in: state)
-        var new = old
-        update(&new)
-        if new != old { try await resources.store(new) }
+        // Most reports change nothing, and need no commit.
+        let old = resources.note
+        guard old.updated(in: state, update) != old else { return }
+        try await resources.changeNote { $0.updated(in: state, update) }
     }
 
     /// Makes a standby's lag unknown before it gives up a volume, because no process may be there to notice.

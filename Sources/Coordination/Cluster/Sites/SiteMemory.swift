@@ -39,11 +39,18 @@ package final class SiteMemory: Sendable {
         var lostAt: Duration?
     }
 
+    private struct ProfileSources: Equatable {
+        let masters: [PeerAddress]
+        let replication: ReplicaPlacement
+        let rules: RuleTable
+    }
+
     let term: UInt64
     private let heard = Mutex(Heard())
     /// The volumes that are being deleted for the mirror, which the standby need not have.
     private let dropping = Mutex<Set<VolumeID>>([])
-    private let ruleLines = Mutex((rules: RuleTable(), lines: [String]()))
+    private let lastProfile = Mutex<(sources: ProfileSources, profile: SiteProfile)?>(nil)
+    private let lastNote = Mutex((words: [DirectoryID](), note: SiteNote()))
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
     /// Creates the memory of a term with a random id.
@@ -149,15 +156,29 @@ package final class SiteMemory: Sendable {
         return status
     }
 
-    /// Returns a line for each rule, which is written again only after a change.
-    func lines(of rules: RuleTable) -> [String] {
-        ruleLines.withLock { known in
-            if known.rules != rules {
-                known.rules = rules
-                known.lines = rules.all.map { "\($0.name.text.shellWord) \($0.flags)" }
-            }
-            return known.lines
+    /// Returns the site's profile, which is written and hashed again only after a change.
+    func profile(masters: [PeerAddress], _ replication: ReplicaPlacement, _ rules: RuleTable)
+        -> SiteProfile
+    {
+        let sources = ProfileSources(masters: masters, replication: replication, rules: rules)
+        return lastProfile.withLock { last in
+            if let last, last.sources == sources { return last.profile }
+            let lines = rules.all.map { "\($0.name.text.shellWord) \($0.flags)" }
+            let profile = SiteProfile(
+                masters: masters, rules: ["-defaultReplication=\(replication)"] + lines)
+            last = (sources, profile)
+            return profile
         }
+    }
+
+    /// Returns the note in `state`, which is decoded again only after a change.
+    package func note(in state: MasterState, decode: ([UInt8]) -> SiteNote) -> SiteNote {
+        let words = MasterNote.site.words(in: state)
+        let last = lastNote.withLock { $0 }
+        if last.words == words { return last.note }
+        let note = decode(MasterNote.site.bytes(in: state))
+        lastNote.withLock { $0 = (words, note) }
+        return note
     }
 
     /// Returns the changed rows; `current` is read under the lock, so that rows never go back.

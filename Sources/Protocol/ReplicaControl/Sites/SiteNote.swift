@@ -10,6 +10,8 @@ package struct SiteProfile: Sendable, Hashable {
     package let masters: [PeerAddress]
     /// A line for each setting or rule that decides how the site stores files.
     package private(set) var rules: [String] = []
+    /// A number other than 0 that changes with the profile.
+    package private(set) var digest: UInt64 = 1
 
     /// Creates a profile, in which one line stands for all rules beyond the limit.
     package init(masters: [PeerAddress], rules all: [String]) {
@@ -29,13 +31,11 @@ package struct SiteProfile: Sendable, Hashable {
             rules.append(
                 "\(rest.count) more rules, with the checksum \(rest.joined().stableHash)")
         }
+        digest = ([masterList] + rules).joined(separator: "\n").stableHash | 1
     }
 
     /// The masters as a value of `-master`.
     package var masterList: String { masters.map(\.description).joined(separator: ",") }
-
-    /// A number other than 0 that changes with the profile.
-    package var digest: UInt64 { ([masterList] + rules).joined(separator: "\n").stableHash | 1 }
 
     /// Returns the rules that `other` does not have in the same form.
     package func rules(missingIn other: SiteProfile) -> [String] {
@@ -65,5 +65,15 @@ package struct SiteNote: Sendable, Hashable {
         note.generation = state.generation
         note.partner = pair == state.pair ? partner : nil
         return note
+    }
+
+    /// Returns the note after an update that was decided while the site was in `state`.
+    package func updated(in state: SiteState, _ update: (inout SiteNote) -> Void) -> SiteNote {
+        // A report that a promotion has overtaken must not discard what the promotion has noted.
+        guard pair != state.pair || generation <= state.generation else { return self }
+        let old = valid(in: state)
+        var new = old
+        update(&new)
+        return new == old ? self : new
     }
 }

@@ -238,9 +238,9 @@ struct LeaderResources: SiteResources {
     var defaultReplication: ReplicaPlacement { ReplicaPlacement(stored: site.replication) }
     var note: SiteNote { site.note }
 
-    func store(_ note: SiteNote) async throws(StepError) {
+    func changeNote(_ change: (SiteNote) -> SiteNote) async throws(StepError) {
         guard leader === world.leader else { throw StepError(.failed, "this master leads no more") }
-        site.note = note
+        site.note = change(site.note)
     }
 
     func raise(to ids: UsedIDs) async throws(StepError) {
