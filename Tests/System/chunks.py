@@ -95,6 +95,10 @@ def damaged(lab, random):
             os.pwrite(file.fileno(), bytes(1000), path.read_bytes().index(piece))
             os.fsync(file.fileno())
     lab.run("volume verify -all", code=1, says=f"{fids['chunked.mp4']} cannot be read")
+    (later,) = lab.grow("", "-count=1")
+    check(lab.request(lab.servers[0].port, f"/{later},ff637037d6", "PUT", b"later").status == 201, "an upload has failed")
+    output = lab.run("volume files -skipChunks -collection=", code=1, says="not listed in full")
+    check(fids["intact.mp4"] in output and f"{later},ff637037d6" in output, f"intact files are not listed: {output}")
     lab.run("stat", fids["chunked.mp4"], code=1, says="is damaged")
     lab.run(UPLOAD, says="1 unchanged")
     check_complete(lab)
@@ -171,6 +175,9 @@ def listing(lab, random):
         lab.run("volume verify -all", says="no damage found")
 
     check_listings()
+    for content, code, says in (b"short", 1, f"its chunk {chunks[0]} has been overwritten"), (random.randbytes(1000), 0, "no damage found"):
+        check(lab.request(lab.members(pieces)[0].port, f"/{chunks[0]}", "PUT", content).status == 201, "an overwrite has failed")
+        lab.run("volume verify -all", code=code, says=says)
     lab.run("volume encode -shards=2+1", pieces, media)
     check_listings()
     lab.run("delete", chunks[1])

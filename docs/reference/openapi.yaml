@@ -2179,9 +2179,10 @@ components:
 
     LiveFile:
       type: object
-      required: [fid, isChunked, isDamaged]
+      required: [fid, size, isChunked, isDamaged]
       properties:
         fid: {$ref: "#/components/schemas/FileId"}
+        size: {type: integer, format: int64, description: "The stored size of the data. In shards or objects, it includes the file's metadata."}
         isChunked: {type: boolean, description: Whether the file is a chunk manifest.}
         isDamaged: {type: boolean, description: Whether the file's data is known to be damaged in this replica.}
 

@@ -84,8 +84,8 @@ extension VolumeAdmin {
                 }
                 let volumes = try await cluster.volumes(named: ids)
                 let chunks = try await findChunks(in: volumes, cluster)
-                for volume in volumes {
-                    guard let node = try volume.replicas(on: node).first?.node else { continue }
+                func list(_ volume: ListedVolume) async throws(CommandFailure) {
+                    guard let node = try volume.replicas(on: node).first?.node else { return }
                     if isDeleted {
                         try await cluster.deletedFiles(of: volume.id, on: node, within: seconds) {
                             if seconds > 0, $0.isMisdated == true {
@@ -108,7 +108,22 @@ extension VolumeAdmin {
                         }
                     }
                 }
+                // A server reports damage after the volume's intact files.
+                var failures: [String] = []
+                for volume in volumes {
+                    do throws(CommandFailure) {
+                        try await list(volume)
+                    } catch {
+                        guard volumes.count > 1, !Task.isCancelled else { throw error }
+                        failures.append(error.description)
+                    }
+                }
                 if format == .json, count == 0 { output.add("[]") }
+                guard failures.isEmpty else {
+                    throw CommandFailure(
+                        "\(Quantity.count(failures.count, "volume")) not listed in full: "
+                            + failures.listed(separator: "; "))
+                }
                 guard misdated.isEmpty else {
                     throw CommandFailure(
                         "left out \(Quantity.count(misdated.values.reduce(0, +), "deleted file")) of "

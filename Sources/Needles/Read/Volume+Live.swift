@@ -5,6 +5,8 @@ import Synchronization
 package struct LivePage: Sendable, Equatable {
     package struct File: Sendable, Equatable {
         package let id: FileID
+        /// The stored size of the data, which in shards or objects includes the file's metadata.
+        package let size: UInt64
         package let isChunkManifest: Bool
         /// Whether the file's data is known to be damaged.
         package let isDamaged: Bool
@@ -38,7 +40,7 @@ extension Volume {
             guard !file.isExpired else { continue }
             found.files.append(
                 LivePage.File(
-                    id: FileID(volume: id, key: key, cookie: file.cookie),
+                    id: FileID(volume: id, key: key, cookie: file.cookie), size: file.size,
                     isChunkManifest: file.isChunkManifest, isDamaged: isDamaged))
         }
         found.next = entries.nextKey(afterPageOf: limit)
@@ -50,14 +52,15 @@ extension DataFile {
     /// Reads what a record's metadata says about its file; returns `nil` if that is damaged.
     fileprivate func describe(
         _ key: NeedleKey, _ entry: IndexEntry, isDamaged: Bool, at second: UInt64
-    ) throws(NeedleError) -> (cookie: UInt32, isChunkManifest: Bool, isExpired: Bool)? {
+    ) throws(NeedleError) -> (cookie: UInt32, size: UInt64, isChunkManifest: Bool, isExpired: Bool)?
+    {
         if let row = baseRow(key, entry) {
             guard let cookie = row.knownCookie else { return nil }
-            return (cookie, row.isChunkManifest, row.isExpired(at: second))
+            return (cookie, UInt64(row.header.size), row.isChunkManifest, row.isExpired(at: second))
         }
         // Only the metadata CRC shows that the damage has spared the flags.
         if isDamaged, try verifiedFrame(of: key, entry)?.isEnvelope != false { return nil }
-        guard let needle = try outline(key, entry)?.needle else { return nil }
-        return (needle.cookie, needle.isChunkManifest, needle.isExpired(at: second))
+        guard let (needle, size) = try outline(key, entry) else { return nil }
+        return (needle.cookie, size, needle.isChunkManifest, needle.isExpired(at: second))
     }
 }

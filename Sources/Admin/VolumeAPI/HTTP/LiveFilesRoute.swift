@@ -44,6 +44,7 @@ struct LiveFilesRoute {
                     for file in page.files where file.isChunkManifest || !isOnlyChunked {
                         json.object {
                             $0.field("fid", file.id.description)
+                            $0.field("size", file.size)
                             $0.field("isChunked", file.isChunkManifest)
                             $0.field("isDamaged", file.isDamaged)
                         }

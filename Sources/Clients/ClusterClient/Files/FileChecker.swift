@@ -65,9 +65,10 @@ package final class FileChecker: Sendable {
 
     /// Returns why a manifest's chunks cannot be called stored, or `nil` if they can.
     ///
-    /// A chunk for which `isKnownStored` returns `true` is not read.
+    /// A chunk is not read if `isKnownStored` returns `true` for its id and size.
     package func chunkFault(
-        of fid: String, isKnownStored: @escaping @Sendable (FileID) async -> Bool = { _ in false }
+        of fid: String,
+        isKnownStored: @escaping @Sendable (FileID, UInt64) async -> Bool = { _, _ in false }
     ) async -> ClusterError? {
         let chunks: [Chunk]
         do {
@@ -84,7 +85,7 @@ package final class FileChecker: Sendable {
                 return nil
             }
             return {
-                guard await !isKnownStored(chunk.id) else { return }
+                guard await !isKnownStored(chunk.id, chunk.size) else { return }
                 if let fault = await self.fault(of: chunk, in: fid) { worst.note(fault) }
             }
         }

@@ -73,9 +73,9 @@ struct ChunkVerifier: Sendable {
 
     /// Checks a file's chunks by their metadata, which downloads none from the object store.
     private func fault(of fid: String) async -> ClusterError? {
-        let fault = await checker.chunkFault(of: fid) { [search, places] chunk in
+        let fault = await checker.chunkFault(of: fid) { [search, places] chunk, size in
             guard let volume = places[chunk.volume] else { return false }
-            return await search.lists(chunk, in: volume)
+            return await search.lists(chunk, size: size, in: volume)
         }
         // The manifest itself has been deleted.
         return fault?.status == 404 ? nil : fault

@@ -18,6 +18,7 @@ struct ManifestSearch: Sendable {
     private struct Page: Decodable {
         struct File: Decodable {
             var fid: String
+            var size: UInt64
             var isChunked, isDamaged: Bool
         }
 
@@ -52,13 +53,15 @@ struct ManifestSearch: Sendable {
     }
 
     /// Returns whether a replica of `volume` has a plain file with this id and no known damage.
-    func lists(_ id: FileID, in volume: ListedVolume) async -> Bool {
+    ///
+    /// The file must store at least `size` bytes; only a read tells the size of compressed data.
+    func lists(_ id: FileID, size: UInt64, in volume: ListedVolume) async -> Bool {
         guard let node = volume.replicas.first?.node,
             let page = try? await page(of: id.volume, on: node, "from=\(id.key)&limit=1"),
             let file = page.files.first
         else { return false }
         return file.fid == id.description && !file.isDamaged && !file.isChunked
-            && !page.isIncomplete
+            && file.size >= size && !page.isIncomplete
     }
 
     /// Asks one replica after another, until one has no damage that could hide a manifest.
