@@ -58,8 +58,8 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
             "volume \(volume) is full: its index can address at most \(size) bytes"
         case .overloaded(let volume): "volume \(volume): too many pending writes, try again"
         case .damaged(let volume, NeedleError.gapMarker, _, _):
-            "volume \(volume) lost part of its data, which may have held a change of this file: restore the "
-                + "volume, or accept the loss with weed volume mark -writable \(volume)"
+            "volume \(volume) lost part of its data, which may have held a change of this file: "
+                + "weed status says how to restore the volume or accept the loss"
         case .damaged(let volume, let offset, let expected, let found):
             "volume \(volume): at offset \(offset) expected \(expected), found \(found)"
         case .io(let text): text

@@ -121,7 +121,7 @@ struct BootstrapRestartTests {
             subject.waiting == [
                 "no quorum: 1/3 reachable (b:2: refused, c:3: timed out). Start them, and check DNS, "
                     + "network and firewalls. Only if most of their directories are permanently "
-                    + "lost, run weed raft recover, which can lose recent changes"
+                    + "lost, see weed help raft recover, which can lose recent changes"
             ])
         subject.run(6500)
         #expect(subject.texts.filter { $0.hasPrefix("no quorum: 1/3") }.count == 2)

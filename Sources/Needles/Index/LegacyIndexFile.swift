@@ -105,9 +105,10 @@ extension VolumeStore {
         }
         let missing = jobs.filter { !$0.1.wait() }.map(\.0).sorted()
         guard !missing.isEmpty else { return [] }
+        // The command cannot find a width that this server has learned from a peer or a removed `.idx`.
         let build =
-            knowsOffsetWidth
-            ? "" : " -offsetBytes=4, or 5 if the version of that server begins with 8000GB"
+            offsetWidth.map { " -offsetBytes=\($0.rawValue)" }
+            ?? " -offsetBytes=4, or 5 if the version of that server begins with 8000GB"
         logger.notice(
             """
             volumes \(missing.listed()) have no .idx: SeaweedFS rebuilds it from the data, but \

@@ -82,8 +82,7 @@ package struct DirectoryProblem: Sendable, Equatable {
     package static func missing(volumes: String, in path: String) -> String {
         "volumes \(volumes) were in this directory and are missing: mount its disk and restart the "
             + "server, wait until they are repaired from other replicas, or restore them from a backup; "
-            + "to accept their loss, run "
-            + "weed volume forget or, if the masters keep no catalog, remove "
+            + "to accept their loss, follow weed status or, if the masters keep no catalog, remove "
             + "\(path)/\(DirectoryRecord.missingListName)"
     }
 }

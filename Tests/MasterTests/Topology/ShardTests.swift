@@ -252,7 +252,7 @@ extension Encoding {
         #expect(core.topology.places(of: 3).map(\.url) == ["s1:1"] && core.topology.volumes.isEmpty)
         await settled { core.topology.catalog[3] == nil }
         #expect(issues(core).contains("note: 1 volume has shards in SeaweedFS's format"))
-        #expect(issues(core).contains("`weed volume encode 3 "))
+        #expect(issues(core).contains("`weed volume encode -shards=3+3 3 "))
         try await report(0x1FFF, on: 1, core)
         #expect(issues(core).contains("atRisk: 1 volume has missing shards"))
         let drain = try await core.startDrain("s1:1", "/data").drain

@@ -215,7 +215,7 @@ import Testing
             }
         }
         let refusal = failure { try cluster.host(0).perform(cluster.freeze()) }
-        #expect(refusal?.description.hasSuffix("weed volume decode -force 1") == true)
+        #expect(refusal?.description.contains("-force converts what can be read") == true)
         _ = try cluster.host(0).perform(cluster.freeze(force: true))
         #expect(try cluster.converted(1) != nil && cluster.converted(5) == nil)
     }

@@ -137,10 +137,12 @@ extension Advice {
                 + (unopenable ?? ""))
     }
 
+    private func unopenableVolumes(on server: ServerNode) -> [VolumeID] {
+        server.absences.filter { $0.value == .failed && (only == nil || only == $0.key) }.map(\.key)
+    }
+
     private var verification: String {
-        let reported = view.topology.sortedServers.flatMap { server in
-            server.absences.filter { $0.value == .failed && (only == nil || only == $0.key) }.keys
-        }
+        let reported = view.topology.sortedServers.flatMap(unopenableVolumes)
         let all = Set((examples(.damaged) + examples(.incomplete)).map(\.set.id) + reported)
         guard !all.isEmpty else { return "To check all volumes: " + command("volume verify -all") }
         let ids = NamedVolumes(
@@ -152,9 +154,7 @@ extension Advice {
     /// The remedy for a replica that cannot be opened, and so cannot be repaired in place.
     private var unopenable: String? {
         for server in view.topology.sortedServers {
-            guard let id = server.absences.filter({ $0.value == .failed }).keys.min() else {
-                continue
-            }
+            guard let id = unopenableVolumes(on: server).min() else { continue }
             let removal = remedies.removal(ofUnopenable: id, on: server.key)
             let text = command(removal, for: NamedVolumes(ids: [id], total: 1))
             guard case .remove(_, .proof, _) = removal else {

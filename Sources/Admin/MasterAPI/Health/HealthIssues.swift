@@ -48,7 +48,9 @@ struct HealthIssues {
             .attention, "A configured master belongs to another cluster",
             reasons: reasons(.otherCluster),
             remedy:
-                "If the clusters are meant to be separate, take it out of `-peers`. Otherwise choose the "
+                "To see this cluster's masters: "
+                + PrintedCommand.weed("raft list", master: core.advertised)
+                + ". If the clusters are meant to be separate, take it out of `-peers`. Otherwise choose the "
                 + "cluster to keep, and copy the files out of the other one first: their volume ids "
                 + "overlap. Then stop each master of the other one, discard its state with "
                 + "`weed raft reset -mdir=<its directory>`, and start it with "

@@ -110,13 +110,17 @@ struct ShardAdvice {
         let reasons = volumes.prefix(Health.exampleLimit).map { id, rows in
             (id, "its shards were on \(Set(rows.map(\.url)).sorted().listed(8))")
         }
+        let ids = NamedVolumes(ids: reasons.map { $0.0 }, total: volumes.count)
         return HealthIssue(
             .unreadable,
             Advice.count(volumes.count, "volume", "has", "have")
                 + " shards in SeaweedFS's format, but none is connected",
             reasons: Advice.reasons(reasons),
-            remedy: "Bring back these servers or their disks. If the shards are lost for good or "
-                + "no longer needed, give up their files, which erases nothing. Run this for each server: "
+            remedy:
+                "Bring back these servers or their disks. \(advice.inspection(of: ids)). If the "
+                + "shards are lost for good or no longer needed, give them up, which erases nothing, "
+                + "but makes every file of \(Quantity.count(volumes.count, "volume")) return 404. "
+                + "Run this for each server: "
                 + advice.command("cluster forget \(url.shellWord)"))
     }
 
@@ -135,7 +139,7 @@ struct ShardAdvice {
             case nil:
                 (
                     "shards",
-                    "To convert them\(ids.remark): " + advice.command("volume encode \(ids)")
+                    "To convert them\(ids.remark): " + conversion(of: ids, force: false)
                 )
             case .shardsLost:
                 (
@@ -151,7 +155,7 @@ struct ShardAdvice {
                     advice.inspection(of: ids)
                         + ". If they are lost for good, convert without them\(ids.remark), which can "
                         + "bring back deleted files of \(ids.count): "
-                        + advice.command("volume encode -force \(ids)")
+                        + conversion(of: ids, force: true)
                 )
             }
         return HealthIssue(
@@ -162,6 +166,21 @@ struct ShardAdvice {
             remedy: (kind == nil ? "" : restart)
                 + "A conversion needs this release on all their servers, and SeaweedFS cannot read "
                 + "the new shards. " + remedy)
+    }
+
+    /// Returns the command that converts volumes, to a form that the connected servers can hold.
+    private func conversion(of ids: NamedVolumes, force: Bool) -> String {
+        let servers = advice.view.topology.connectedServers.count
+        let usual = advice.view.scheduler.settings.encodeRatio
+        let ratio = EncodingForecast.ratio(survivingOneOf: servers, otherThan: usual)
+        let arguments = (ratio.map { "-shards=\($0) " } ?? "") + ids.description
+        let encode =
+            force
+            ? advice.command("volume encode -force \(arguments)")
+            : advice.command("volume encode \(arguments)")
+        guard servers < 2 else { return encode }
+        return advice.command(.decode(force: force), for: ids)
+            + ", or with more servers, which shards need, \(encode)"
     }
 
     private func issue(

@@ -199,8 +199,9 @@ struct ShardPlanner<Map: ClusterMap> {
         throw Obstacle(
             planner.conditions.isWarmingUp ? .busy : .refused,
             "only \(shards.readableCount) shards of volume \(set.id) are connected, and it needs "
-                + "\(shards.ratio.data): start the other servers, or give up the files "
-                + "that cannot be read (weed volume decode -force \(set.id))")
+                + "\(shards.ratio.data): start the other servers",
+            lastResort:
+                ", or give up the files that cannot be read (weed volume decode -force \(set.id))")
     }
 
     private func job(_ kind: Job.Kind, _ shards: ShardSet, writing targets: [ShardTarget]) -> Job {

@@ -146,7 +146,7 @@ struct LifeCycle<Map: ClusterMap> {
                 job?.followsRule = !isHalfMoved
                 return job
             } catch {
-                if error.kind != .busy { note.blockedStep = error.description }
+                if error.kind != .busy { note.blockedStep = error.cause }
                 return nil
             }
         }
@@ -181,7 +181,7 @@ struct LifeCycle<Map: ClusterMap> {
                     + "ratio has too much parity"
             }
         } catch {
-            if error.kind != .busy { return error.description }
+            if error.kind != .busy { return error.cause }
         }
         if let reason = reasonToYield(of: step) { return reason }
         let note = planner.scheduler.notes[set.id]

@@ -330,13 +330,17 @@ package struct Obstacle: Error, Sendable, Hashable, CustomStringConvertible {
     }
 
     package var kind: Kind
-    package var description: String
+    /// What status shows, before a remedy that begins with a harmless command.
+    let cause: String
+    /// The cause, and for one who has asked for the job, any way out that gives up data.
+    package let description: String
     /// Whether the job is blocked only by other jobs.
     private(set) var isQueue = false
 
-    package init(_ kind: Kind, _ description: String) {
+    package init(_ kind: Kind, _ cause: String, lastResort: String = "") {
         self.kind = kind
-        self.description = description
+        self.cause = cause
+        description = cause + lastResort
     }
 
     static func queue(_ description: String) -> Obstacle {

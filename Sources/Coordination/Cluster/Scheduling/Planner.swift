@@ -36,8 +36,8 @@ final class Planner<Map: ClusterMap> {
             throw Obstacle(
                 conditions.isWarmingUp ? .busy : .refused,
                 "these masters have not seen all replicas of volume \(set.id), so those on "
-                    + "\(set.urls) may be stale: start the other servers, or give up their changes "
-                    + "(weed volume accept \(set.id))")
+                    + "\(set.urls) may be stale: start the other servers",
+                lastResort: ", or give up their changes (weed volume accept \(set.id))")
         }
         if set.responsive.count >= set.wanted {
             // Enough members are responding, so give up the missing ones instead of replacing them.
@@ -478,8 +478,10 @@ final class Planner<Map: ClusterMap> {
         throw Obstacle(
             isComing ? .busy : .refused,
             "only \(set.responsive.count) of the \(all) replicas of volume "
-                + "\(set.id) are connected: start the other servers, or repair it first; if no "
-                + "server is eligible for that, go on without them (weed volume accept \(set.id))")
+                + "\(set.id) are connected: start the other servers, or repair it first",
+            lastResort:
+                "; if no server is eligible for that, go on without them (weed volume accept \(set.id))"
+        )
     }
 
     /// Throws if a merge may still need the tombstones that a compaction drops.

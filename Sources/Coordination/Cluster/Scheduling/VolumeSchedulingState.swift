@@ -138,7 +138,7 @@ package struct VolumeSchedulingState: Sendable {
 
     /// Records why a needed job cannot start, and schedules another check.
     mutating func add(_ new: Obstacle, now: Duration) {
-        if new.kind != .busy, obstacle.isEmpty { obstacle = new.description }
+        if new.kind != .busy, obstacle.isEmpty { obstacle = new.cause }
         wake(at: now + .seconds(new.kind == .busy ? 1 : 2))
     }
 

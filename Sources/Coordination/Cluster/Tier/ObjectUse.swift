@@ -31,6 +31,6 @@ extension ReplicaSet {
         return
             "join the objects in \(folder.prefix) into \("\(name).dat".shellWord) "
             + "in a server's directory, send it SIGHUP, and "
-            + "run `weed volume accept \(id)` if status asks for it; that undoes the changes since it was tiered"
+            + "accept that replica if status asks for it; that undoes the changes since it was tiered"
     }
 }

@@ -42,8 +42,8 @@ enum BootstrapMessages {
 
     /// The suffix that suggests forced recovery, after a message has named the safe remedies.
     static let lastResort =
-        ". Only if most of their directories are permanently lost, run weed raft recover, which can "
-        + "lose recent changes"
+        ". Only if most of their directories are permanently lost, see weed help raft recover, which "
+        + "can lose recent changes"
 
     static func removed(_ index: LogIndex) -> String {
         "removed from the cluster at index \(index); run weed raft reset to reuse -mdir"

@@ -104,8 +104,8 @@ extension ShardExtraction {
         guard !acceptsLoss else { return }
         throw StepError(
             .refused,
-            "volume \(volume.id): \(problem); to convert what can be read, run: "
-                + "weed volume decode -force \(volume.id)")
+            "volume \(volume.id): \(problem); -force converts what can be read, and gives up the rest"
+        )
     }
 }
 
