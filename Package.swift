@@ -175,7 +175,8 @@ let package = Package(
             "Network/S3",
             ["Bytes", "Digests", "HTTPClient", "HTTPServer", "Model", "Platform", "Sockets"]),
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
-        confined("Network/HTTPServer", ["Bytes", "Log", "Metrics", "Platform", "Sockets"]),
+        confined(
+            "Network/HTTPServer", ["Bytes", "Log", "Metrics", "Model", "Platform", "Sockets"]),
         library("Network/Access", ["Digests", "Platform", "Sockets"]),
         confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
         library("Protocol/ReplicaControl", ["Model"]),
@@ -191,8 +192,8 @@ let package = Package(
         // MARK: Support
         library("Support/Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
         cold("Support/Pages", ["Digests", "Log", "Model"]),
-        library("Support/Security", ["Flags", "Platform"]),
-        cold("Support/Flags", []),
+        library("Support/Security", ["Flags", "Model", "Platform"]),
+        cold("Support/Flags", ["Model"]),
         library("Support/Digests", ["COpenSSL"]),
         library("Support/Log", ["Platform"]),
         library("Support/Metrics", []),

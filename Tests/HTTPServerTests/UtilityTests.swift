@@ -64,11 +64,6 @@ import Testing
         #expect(Query(parsing: String(repeating: "a&", count: 5_000)).items.count == 1_000)
     }
 
-    @Test func percentDecoding() {
-        #expect("/a%2Cb+c%".percentDecoded == "/a,b+c%")
-        #expect("%ff".percentDecoded == "\u{fffd}")
-    }
-
     @Test func cookies() throws {
         let text =
             "GET / HTTP/1.1\r\nHost: a\r\nCookie: x=1; AT=tok=en ;q=\"v\"\r\nCookie: y=2\r\n\r\n"

@@ -2,6 +2,7 @@ import AdminClient
 import ClusterClient
 import CommandSupport
 import Model
+import PeerCalls
 import ReplicaControl
 import WireMessages
 
@@ -16,8 +17,6 @@ struct ReplicaVerifier {
     private static let parallel = 32
     /// The number of places at which a replica is tried before its failure counts.
     private static let roundLimit = 4
-    /// SeaweedFS's scrub mode that verifies every checksum.
-    private static let fullScrub: UInt32 = 2
 
     let cluster: AdminSession
     let access: CatalogAccess
@@ -107,13 +106,8 @@ struct ReplicaVerifier {
         files: UInt64, problems: [String]
     ) {
         let response = try await cluster.ask(
-            node, VolumeServerPb_VolumeServer.scrubVolume,
-            .with {
-                $0.mode = Self.fullScrub
-                $0.volumeIds = [id]
-            }, within: nil)
-        let lacksDetails = response.details.isEmpty && !response.brokenVolumeIds.isEmpty
-        return (response.totalFiles, lacksDetails ? ["volume \(id) is damaged"] : response.details)
+            node, VolumeServerPb_VolumeServer.scrubVolume, .full(of: id), within: nil)
+        return (response.totalFiles, response.problems(fallback: "volume \(id) is damaged"))
     }
 
     /// Shows how far a server is with a replica until the task is cancelled, and returns that.

@@ -171,9 +171,9 @@ package struct Executor: Sendable {
         // Compact volumes with the least live data first. On a full disk, they free the space that
         // larger ones need.
         var liveBytes: [(UInt64, VolumeID)] = []
-        for start in stride(from: 0, to: ids.count, by: Scheduler.pageLimit) {
+        for batch in ids.batches(of: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ in
-                ids[start...].prefix(Scheduler.pageLimit).map { id in
+                batch.map { id in
                     (map.replicas(of: id).map(\.liveSize).max() ?? 0, id)
                 }
             }
@@ -258,9 +258,9 @@ package struct Executor: Sendable {
         var encoded = [VolumeID]()
         var lost = [VolumeID]()
         catalog.forEachRow { if !$0.encodings.listed.isEmpty { encoded.append($0.id) } }
-        for start in stride(from: 0, to: encoded.count, by: Scheduler.pageLimit) {
+        for batch in encoded.batches(of: Scheduler.pageLimit) {
             let page = try? environment.withState { _, map, _ -> [VolumeID] in
-                encoded[start...].prefix(Scheduler.pageLimit).filter {
+                batch.filter {
                     ReplicaSet($0, in: map)?.shardSets.allSatisfy(\.missing.isEmpty) == false
                 }
             }

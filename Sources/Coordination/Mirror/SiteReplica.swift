@@ -29,7 +29,7 @@ struct SiteReplica: ReplicaReader {
     ) async throws(StepError) {
         var diff = ReplicaDiff(own: self, peers: other.map { [$0] } ?? [])
         while let rows = try await diff.next() {
-            for batch in rows.batches(of: PeerRead.keyLimit) { try await body(batch) }
+            for batch in rows.batches(of: PeerRead.keyLimit) { try await body(Array(batch)) }
         }
     }
 }
@@ -78,10 +78,4 @@ struct KeyStates: Sendable {
 
 extension PeerReadReply.Key {
     func hasExpired(at second: UInt64) -> Bool { lastSecond > 0 && lastSecond < second }
-}
-
-extension Array {
-    func batches(of size: Int) -> [[Element]] {
-        stride(from: 0, to: count, by: Swift.max(1, size)).map { Array(self[$0...].prefix(size)) }
-    }
 }

@@ -1,4 +1,5 @@
 import Cluster
+import Model
 import ReplicaControl
 import Synchronization
 
@@ -54,10 +55,9 @@ final class DirectiveQueue: Sendable {
             return state.pending.removeValue(forKey: destination) ?? []
         }
         await withDiscardingTaskGroup { group in
-            for start in stride(from: 0, to: pending.count, by: Directive.batchLimit) {
-                let batch = Array(pending[start...].prefix(Directive.batchLimit))
+            for batch in pending.batches(of: Directive.batchLimit) {
                 group.addTask {
-                    await DirectiveQueue.send(batch, to: peer, timeout: destination.timeout)
+                    await DirectiveQueue.send(Array(batch), to: peer, timeout: destination.timeout)
                 }
             }
         }

@@ -124,12 +124,12 @@ final class LeaderEnvironment: ClusterEnvironment {
         // Reload the catalog even after a failure or a change of term, since the entry may still
         // have been committed.
         var isCurrent = true
-        for start in stride(from: 0, to: changes.count, by: Topology.refreshLimit) {
-            if start > 0 { await Task.yield() }
+        for (number, batch) in changes.batches(of: Topology.refreshLimit).enumerated() {
+            if number > 0 { await Task.yield() }
             isCurrent = shared.change { shared in
                 guard shared.leader != nil, shared.topology.catalog.isEnabled else { return false }
                 shared.topology.catalog = consensus.state.catalog
-                shared.noteCommitted(Array(changes[start...].prefix(Topology.refreshLimit)))
+                shared.noteCommitted(Array(batch))
                 return shared.leader?.environment === self
             }
         }

@@ -107,13 +107,15 @@ final class VolumeListEncoder {
         swap(&head.diskFreeBytes, &tail.diskFreeBytes)
         let lists = measured { [view] in
             var bytes: [UInt8] = []
-            for ids in view.volumesByDisk(on: server)[outline.type]?.batches() ?? [] {
+            let volumes = view.volumesByDisk(on: server)[outline.type] ?? []
+            for ids in volumes.batches(of: VolumeFilter.batch) {
                 let batch = MasterPb_DiskInfo.with {
                     $0.volumeInfos = view.messages(ids, on: server)
                 }
                 bytes += batch.serializedBytes()
             }
-            for shards in view.shardsByDisk(on: server)[outline.type]?.batches() ?? [] {
+            let allShards = view.shardsByDisk(on: server)[outline.type] ?? []
+            for shards in allShards.batches(of: VolumeFilter.batch) {
                 let batch = MasterPb_DiskInfo.with { $0.ecShardInfos = shards.map(\.message) }
                 bytes += batch.serializedBytes()
             }
@@ -125,7 +127,7 @@ final class VolumeListEncoder {
     private func unwritableReasons() async throws -> [Part] {
         var parts: [Part] = []
         let all = filter.volumes.isEmpty ? topology.volumes.keys : filter.volumes.sorted()
-        for ids in all.batches() {
+        for ids in all.batches(of: VolumeFilter.batch) {
             parts += measured { [topology, filter] in
                 var batch = MasterPb_VolumeListResponse()
                 for id in ids {

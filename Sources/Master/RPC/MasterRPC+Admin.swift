@@ -113,14 +113,14 @@ extension MasterRPC {
             guard !filter.isTopologyOnly else { return }
             for server in topology.sortedServers {
                 for (disk, shards) in view.shardsByDisk(on: server) {
-                    for batch in shards.batches() {
+                    for batch in shards.batches(of: VolumeFilter.batch) {
                         try await send(
                             .batch(of: server, disk) { $0.ecShardInfos = batch.map(\.message) })
                     }
                 }
                 let disks = view.volumesByDisk(on: server)
                 for (disk, ids) in disks.sorted(by: { $0.key < $1.key }) {
-                    for batch in ids.batches() {
+                    for batch in ids.batches(of: VolumeFilter.batch) {
                         let volumes = view.messages(batch, on: server)
                         try await send(.batch(of: server, disk) { $0.volumeInfos = volumes })
                     }

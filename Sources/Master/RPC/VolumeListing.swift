@@ -172,13 +172,6 @@ extension ServerNode {
     }
 }
 
-extension Array {
-    /// Splits the array into slices of at most `length` elements.
-    func batches(of length: Int = VolumeFilter.batch) -> [ArraySlice<Element>] {
-        stride(from: 0, to: count, by: length).map { self[$0...].prefix(length) }
-    }
-}
-
 extension [String: MasterPb_DiskInfo] {
     /// Adds the totals of `others`, but not their volume lists, which appear only under servers.
     fileprivate mutating func add(_ others: [String: MasterPb_DiskInfo]) {

@@ -21,6 +21,8 @@ struct PlacementCandidate: Sendable, Hashable {
     /// How many more full volumes the server's disks have space for; `nil` if it does not say.
     var room: Double?
 
+    fileprivate var location: Location { Location(dataCenter: dataCenter, rack: rack) }
+
     /// How much the server can take, by its slots and its space, in 65,536ths of a volume.
     fileprivate var share: Int {
         free > 0 ? max(1, Int(min(Double(free), room ?? .infinity, 0x1p24) * 0x1p16)) : 0
@@ -95,14 +97,18 @@ struct Placement {
         random: inout some RandomNumberGenerator
     ) throws(PlacementRefusal) -> [ServerKey] {
         var mains: [(center: Int, rack: Int, weight: Int)] = []
-        for center in centers.indices where refusal(center: center) == nil {
-            for rack in centers[center].racks.indices
-            where refusal(rack: rack, in: center) == nil {
+        for center in centers.indices {
+            for rack in centers[center].racks.indices where canHoldFirst(rack, in: center) {
                 let weight = firstServers(centers[center].racks[rack]).reduce(0) { $0 + $1.weight }
                 mains.append((center, rack, weight))
             }
         }
         guard var main = Placement.pick(mains, random: &random, weight: \.weight) else {
+            assert(
+                !constraint.isAnywhere
+                    || !replication.canComplete(
+                        [], from: servers.filter { $0.free > 0 }.map(\.location)),
+                "a possible placement was refused")
             throw PlacementRefusal(reasons: reasons(), servers: servers.map(\.line))
         }
         if let required = Placement.required(
@@ -125,7 +131,7 @@ struct Placement {
         {
             firsts = [firsts[required]]
         }
-        var chosen: [ServerKey] = []
+        var chosen: [PlacementCandidate] = []
         if let first = Placement.pick(firsts, random: &random, weight: \.weight) {
             var inRack = [first]
             for _ in 0..<replication.sameRack {
@@ -135,14 +141,14 @@ struct Placement {
                 let apart = zip(others, crowds).filter { $1 == least }.map(\.0)
                 inRack += Placement.pick(1, of: apart, random: &random, weight: \.share)
             }
-            chosen = inRack.map(\.key)
+            chosen = inRack
         }
         var racks = center.racks
         racks.remove(at: main.rack)
         racks = Placement.pick(
             Int(replication.otherRacks), of: racks, random: &random, weight: \.share)
         for rack in racks {
-            chosen += Placement.pick(1, of: rack.free, random: &random, weight: \.weight).map(\.key)
+            chosen += Placement.pick(1, of: rack.free, random: &random, weight: \.weight)
         }
         var others = centers
         others.remove(at: main.center)
@@ -150,9 +156,12 @@ struct Placement {
             Int(replication.otherDataCenters), of: others, random: &random, weight: \.share)
         for center in others {
             let servers = center.racks.flatMap(\.free)
-            chosen += Placement.pick(1, of: servers, random: &random, weight: \.weight).map(\.key)
+            chosen += Placement.pick(1, of: servers, random: &random, weight: \.weight)
         }
-        return chosen
+        assert(
+            replication.fit(chosen.map(\.location)) == replication.copies,
+            "the chosen servers do not satisfy the replication")
+        return chosen.map(\.key)
     }
 
     /// Returns the index of the place whose space would lack partners if the volume went elsewhere.
@@ -192,12 +201,41 @@ struct Placement {
         constraint.node.isEmpty ? rack.free : rack.free.filter(\.isNamed)
     }
 
+    /// Returns whether a volume can be placed with its first replica in a rack.
+    private func canHoldFirst(_ index: Int, in center: Int) -> Bool {
+        let rack = centers[center].racks[index]
+        return constraint.allows(dataCenter: centers[center].name)
+            && constraint.allows(rack: rack.name) && !firstServers(rack).isEmpty
+            && replication.fit(freeNeighborhood(of: index, in: center)) == replication.copies
+    }
+
+    /// Counts the places with a free slot, as seen from a rack.
+    private func freeNeighborhood(of rack: Int, in center: Int) -> Neighborhood {
+        let racks = centers[center].racks
+        return Neighborhood(
+            serversInRack: racks[rack].free.count,
+            otherRacks: racks.indices.count { $0 != rack && racks[$0].slots > 0 },
+            otherDataCenters: centers.indices.count { $0 != center && centers[$0].hasFree })
+    }
+
     // MARK: Refusals
 
-    /// Returns why a data center cannot hold the first replica, or `nil` if it can.
-    private func refusal(center index: Int) -> String? {
+    /// Explains a failed placement in SeaweedFS's words, with a line for each data center.
+    ///
+    /// If a data center is suitable as a whole, each of its racks gets a line instead.
+    private func reasons() -> [String] {
+        centers.enumerated().flatMap { index, center -> [String] in
+            if let reason = reason(center: index) { return ["\(center.name):\(reason)"] }
+            return center.racks.indices.map {
+                "\(center.racks[$0].name):\(reason(rack: $0, in: index))"
+            }
+        }
+    }
+
+    /// Returns a reason that rules out all racks of a data center, if there is one.
+    private func reason(center index: Int) -> String? {
         let center = centers[index]
-        if !constraint.dataCenter.isEmpty, center.name != constraint.dataCenter {
+        if !constraint.allows(dataCenter: center.name) {
             return "Not matching preferred data center:\(constraint.dataCenter)"
         }
         let racks = Int(replication.otherRacks) + 1
@@ -206,7 +244,8 @@ struct Placement {
         }
         let slots = racks + Int(replication.sameRack)
         if center.slots < slots { return "Free:\(center.slots) < Expected:\(slots)" }
-        let others = centers.indices.count(where: { $0 != index && centers[$0].hasFree })
+        // Every rack of a data center sees the same other data centers.
+        let others = freeNeighborhood(of: 0, in: index).otherDataCenters
         if others < Int(replication.otherDataCenters) {
             return "Only \(others) other data centers with a slot, not enough for "
                 + "\(replication.otherDataCenters)."
@@ -214,49 +253,26 @@ struct Placement {
         return nil
     }
 
-    /// Returns why a rack cannot hold the first replica, or `nil` if it can.
-    private func refusal(rack index: Int, in center: Int) -> String? {
+    /// Returns why a rack of a suitable data center cannot hold the first replica.
+    private func reason(rack index: Int, in center: Int) -> String {
         let rack = centers[center].racks[index]
-        if !constraint.rack.isEmpty, rack.name != constraint.rack {
+        if !constraint.allows(rack: rack.name) {
             return "Not matching preferred rack:\(constraint.rack)"
         }
         let servers = Int(replication.sameRack) + 1
         if rack.servers.count < servers {
             return "Only has \(rack.servers.count) data nodes, not enough for \(servers)."
         }
-        let free = rack.free.count
-        if free < servers {
-            return "Only has \(free) data nodes with a slot, not enough for \(servers)."
+        let free = freeNeighborhood(of: index, in: center)
+        if free.serversInRack < servers {
+            return "Only has \(free.serversInRack) data nodes with a slot, not enough for "
+                + "\(servers)."
         }
-        let racks = centers[center].racks.indices.count(where: {
-            $0 != index && centers[center].racks[$0].slots > 0
-        })
-        if racks < Int(replication.otherRacks) {
-            return
-                "Only \(racks) other racks with a slot, not enough for \(replication.otherRacks)."
+        if free.otherRacks < Int(replication.otherRacks) {
+            return "Only \(free.otherRacks) other racks with a slot, not enough for "
+                + "\(replication.otherRacks)."
         }
-        if firstServers(rack).isEmpty {
-            return "Not matching preferred data node:\(constraint.node)"
-        }
-        return nil
-    }
-
-    /// Returns the reasons why placement failed, one line per unsuitable data center.
-    ///
-    /// If a data center is suitable, each of its unsuitable racks gets a line instead.
-    private func reasons() -> [String] {
-        var lines: [String] = []
-        for center in centers.indices {
-            if let refusal = refusal(center: center) {
-                lines.append("\(centers[center].name):\(refusal)")
-                continue
-            }
-            for rack in centers[center].racks.indices {
-                guard let refusal = refusal(rack: rack, in: center) else { continue }
-                lines.append("\(centers[center].racks[rack].name):\(refusal)")
-            }
-        }
-        return lines
+        return "Not matching preferred data node:\(constraint.node)"
     }
 
     // MARK: Weighted choice
@@ -290,6 +306,14 @@ struct Placement {
         }
         return picked
     }
+}
+
+extension PlacementConstraint {
+    fileprivate func allows(dataCenter name: String) -> Bool {
+        dataCenter.isEmpty || dataCenter == name
+    }
+
+    fileprivate func allows(rack name: String) -> Bool { rack.isEmpty || rack == name }
 }
 
 /// The error thrown when no set of servers satisfies a volume's replication and constraint.

@@ -1,4 +1,5 @@
 public import Bytes
+import Model
 
 // ASCII constants and byte-level helpers for parsing.
 
@@ -12,7 +13,7 @@ extension UInt8 {
     @inline(__always) package var lowered: UInt8 { self &- 0x41 < 26 ? self | 0x20 : self }
 
     /// Whether the byte is allowed in a method or header name (RFC 9110, `tchar`).
-    @inline(__always) var isTokenByte: Bool {
+    @inlinable @inline(__always) package var isTokenByte: Bool {
         // Test for letters first, because most names contain nothing else.
         if (self | 0x20) &- 0x61 < 26 { return true }
         // `low` and `high` form a 128-bit set, in which bit n is 1 if byte n is allowed.
@@ -22,18 +23,11 @@ extension UInt8 {
         return (self < 64 ? low &>> UInt64(self) : high &>> UInt64(self &- 64)) & 1 == 1
     }
 
+    /// Whether the byte is a space or a tab, which may surround a header value.
+    @inlinable @inline(__always) package var isBlank: Bool { self == 0x20 || self == 0x09 }
+
     /// Whether the byte is allowed in a header value: visible ASCII, space, tab or non-ASCII.
     @inline(__always) var isFieldByte: Bool { (self >= 0x20 && self != 0x7f) || self == tab }
-
-    /// The value of a hexadecimal digit.
-    @inline(__always) var hexValue: UInt8? {
-        switch self {
-        case 0x30...0x39: self &- 0x30
-        case 0x41...0x46: self &- 0x41 &+ 10
-        case 0x61...0x66: self &- 0x61 &+ 10
-        default: nil
-        }
-    }
 }
 
 /// Compares the bytes in `range` case-insensitively with `text`, which must be lower case.
@@ -66,11 +60,12 @@ package func matches(
 }
 
 /// Returns `range` without leading and trailing spaces and tabs.
+@inlinable
 package func trimmed(_ bytes: borrowing Span<UInt8>, _ range: Range<Int>) -> Range<Int> {
     var start = range.lowerBound
     var end = range.upperBound
-    while start < end, bytes[start] == blank || bytes[start] == tab { start += 1 }
-    while end > start, bytes[end - 1] == blank || bytes[end - 1] == tab { end -= 1 }
+    while start < end, bytes[start].isBlank { start += 1 }
+    while end > start, bytes[end - 1].isBlank { end -= 1 }
     return start..<end
 }
 
@@ -108,38 +103,8 @@ func decodingPercents(
         break
     }
     guard needed else { return text(bytes, range) }
-    return String(decoding: percentDecoded(bytes, range, plusIsBlank: plusIsBlank), as: UTF8.self)
-}
-
-/// Percent-decodes the bytes in `range` like `decodingPercents`, but returns raw bytes instead of a
-/// string.
-func percentDecoded(
-    _ bytes: borrowing Span<UInt8>, _ range: Range<Int>, plusIsBlank: Bool
-) -> [UInt8] {
-    var decoded: [UInt8] = []
-    decoded.reserveCapacity(range.count)
-    var index = range.lowerBound
-    while index < range.upperBound {
-        let byte = bytes[index]
-        if byte == 0x25, index + 2 < range.upperBound, let high = bytes[index + 1].hexValue,
-            let low = bytes[index + 2].hexValue
-        {
-            decoded.append(high << 4 | low)
-            index += 3
-            continue
-        }
-        decoded.append(plusIsBlank && byte == 0x2b ? blank : byte)
-        index += 1
-    }
-    return decoded
-}
-
-extension String {
-    /// The percent-decoded string, with invalid escapes left unchanged.
-    public var percentDecoded: String {
-        let bytes = Array(utf8)
-        return decodingPercents(bytes.span, 0..<bytes.count, plusIsBlank: false)
-    }
+    let decoded = PercentEncoding.decode(bytes.extracting(range), plusIsSpace: plusIsBlank)
+    return String(decoding: decoded, as: UTF8.self)
 }
 
 /// Formats decimal numbers without allocating.

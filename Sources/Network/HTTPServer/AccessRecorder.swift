@@ -1,5 +1,6 @@
 import Bytes
 import Log
+import Model
 import Platform
 
 /// Formats the access log lines of one event loop, and hands them over in batches.
@@ -136,10 +137,7 @@ final class AccessRecorder {
             if (0x23..<0x7f).contains(byte) && byte != 0x5c || byte == 0x21 {
                 write(byte: byte)
             } else {
-                write(byte: UInt8(ascii: "%"))
-                for digit in [byte >> 4, byte & 15] {
-                    write(byte: digit + (digit < 10 ? 0x30 : 0x37))
-                }
+                PercentEncoding.escape(byte) { write(byte: $0) }
             }
         }
     }

@@ -1,4 +1,5 @@
 public import Bytes
+import Model
 
 /// An incremental decoder for the chunked transfer coding (RFC 9112 section 7.1).
 ///

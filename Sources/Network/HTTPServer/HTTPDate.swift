@@ -1,3 +1,5 @@
+import Model
+
 /// Formats and parses HTTP dates, such as `Tue, 13 May 2014 16:53:20 GMT`.
 public enum HTTPDate {
     /// The length of a formatted date in bytes.
@@ -18,17 +20,17 @@ public enum HTTPDate {
     public static func bytes(unixSeconds: Int64) -> [UInt8] {
         let seconds = min(max(unixSeconds, earliest), latest)
         let (day, rest) = floorDivide(seconds, 86_400)
-        let (year, month, dayOfMonth) = civil(day)
+        let date = CivilDate(daysSince1970: Int(day))
         var result: [UInt8] = []
         result.reserveCapacity(length)
         append(days, Int(floorDivide(day, 7).rest), to: &result)
         result += [0x2c, blank]
-        append(two: dayOfMonth, to: &result)
+        append(two: date.day, to: &result)
         result.append(blank)
-        append(months, month - 1, to: &result)
+        append(months, date.month - 1, to: &result)
         result.append(blank)
-        append(two: year / 100, to: &result)
-        append(two: year % 100, to: &result)
+        append(two: date.year / 100, to: &result)
+        append(two: date.year % 100, to: &result)
         result.append(blank)
         append(two: Int(rest / 3600), to: &result)
         result.append(0x3a)
@@ -77,7 +79,7 @@ public enum HTTPDate {
             let digits = number(bytes, comma + 9..<comma + 11)
         else { return nil }
         // A year more than 50 years in the future belongs to the previous century.
-        let thisYear = civil(floorDivide(now, 86_400).quotient).year
+        let thisYear = CivilDate(daysSince1970: Int(floorDivide(now, 86_400).quotient)).year
         let year = thisYear - thisYear % 100 + digits
         return seconds(
             bytes, weekday, year: year > thisYear + 50 ? year - 100 : year, month: comma + 5,
@@ -115,32 +117,14 @@ public enum HTTPDate {
             let second = number(bytes, time + 6..<time + 8),
             hour < 24, minute < 60, second <= 60, day >= 1
         else { return nil }
-        let dayNumber = days(year: year, month: month + 1, day: day)
-        guard civil(dayNumber).day == day, floorDivide(dayNumber, 7).rest == weekday else {
+        let date = CivilDate(year: year, month: month + 1, day: day)
+        let dayNumber = Int64(date.daysSince1970)
+        guard CivilDate(daysSince1970: Int(dayNumber)).day == day,
+            floorDivide(dayNumber, 7).rest == weekday
+        else {
             return nil
         }
         return dayNumber * 86_400 + Int64(hour * 3600 + minute * 60 + second)
-    }
-
-    // The calendar of Howard Hinnant's "chrono-compatible low-level date algorithms": years are
-    // counted from 1 March, so that the leap day is the last of its year.
-    private static func civil(_ day: Int64) -> (year: Int, month: Int, day: Int) {
-        let (era, dayOfEra) = floorDivide(day + 719_468, 146_097)
-        let leaps = dayOfEra / 1460 - dayOfEra / 36_524 + dayOfEra / 146_096
-        let yearOfEra = (dayOfEra - leaps) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let shifted = (5 * dayOfYear + 2) / 153
-        let month = shifted < 10 ? shifted + 3 : shifted - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-        return (Int(year), Int(month), Int(dayOfYear - (153 * shifted + 2) / 5 + 1))
-    }
-
-    private static func days(year: Int, month: Int, day: Int) -> Int64 {
-        let (era, yearOfEra) = floorDivide(Int64(month <= 2 ? year - 1 : year), 400)
-        let shifted = Int64(month > 2 ? month - 3 : month + 9)
-        let dayOfYear = (153 * shifted + 2) / 5 + Int64(day) - 1
-        let dayOfEra = yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear
-        return era * 146_097 + dayOfEra - 719_468
     }
 
     private static func floorDivide(_ value: Int64, _ by: Int64) -> (quotient: Int64, rest: Int64) {

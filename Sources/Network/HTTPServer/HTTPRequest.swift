@@ -1,4 +1,5 @@
 public import Bytes
+import Model
 
 /// The head of one request: its request line and headers.
 ///
@@ -41,7 +42,7 @@ public struct HTTPRequest: Sendable {
             if (0x21...0x7e).contains(byte), byte != 0x23 {
                 head.writeInteger(byte)
             } else {
-                head.writeString((byte < 16 ? "%0" : "%") + String(byte, radix: 16))
+                PercentEncoding.escape(byte, uppercase: false) { head.writeInteger($0) }
             }
         }
         if hasQuery { head.writeString("&" + rawQuery) }

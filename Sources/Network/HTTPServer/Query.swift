@@ -1,3 +1,5 @@
+import Model
+
 /// Decoded query or form parameters in order of arrival, with `+` decoded as a space.
 public struct Query: Sendable {
     /// The maximum number of parameters; further ones are ignored.
@@ -36,7 +38,7 @@ public struct Query: Sendable {
                 items.append((name, value))
                 // Invalid bytes were replaced by U+FFFD, whose UTF-8 starts with 0xEF.
                 if value.utf8.contains(0xEF),
-                    !percentDecoded(bytes, valueStart..<end, plusIsBlank: true)
+                    !PercentEncoding.decode(bytes.extracting(valueStart..<end), plusIsSpace: true)
                         .elementsEqual(value.utf8)
                 {
                     malformed.append(name)

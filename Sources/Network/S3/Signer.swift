@@ -1,5 +1,6 @@
 import Digests
 import Glibc
+import Model
 
 /// One request to a bucket.
 struct S3Request: Sendable {
@@ -80,10 +81,7 @@ package struct Signer: Sendable, CustomReflectable {
     }
 
     private static func escaped(_ text: String) -> String {
-        text.utf8.reduce(into: "") { result, byte in
-            let isPlain = byte < 0x80 && isalnum(CInt(byte)) != 0 || "-._~".utf8.contains(byte)
-            result += isPlain ? String(UnicodeScalar(byte)) : "%" + hex([byte]).uppercased()
-        }
+        PercentEncoding.encode(text.utf8, keeping: \.isUnreserved)
     }
 
     private static func timestamp(_ unixSeconds: Int) -> String {

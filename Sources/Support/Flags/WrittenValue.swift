@@ -1,3 +1,5 @@
+import Model
+
 /// A value from a settings file or the environment, without the quotes and the comment around it.
 struct WrittenValue {
     /// The value without quotes or comment, as it would be passed on the command line.
@@ -82,12 +84,7 @@ struct WrittenValue {
 extension Substring {
     /// The substring without leading and trailing whitespace and invisible characters.
     var trimmed: Substring {
-        func isBlank(_ letter: Character) -> Bool {
-            letter.isWhitespace || ["\u{FEFF}", "\u{200B}", "\u{1A}"].contains(letter)
-        }
-        var text = drop(while: isBlank)
-        while let last = text.last, isBlank(last) { text = text.dropLast() }
-        return text
+        trimming { $0.isWhitespace || ["\u{FEFF}", "\u{200B}", "\u{1A}"].contains($0) }
     }
 }
 

@@ -94,25 +94,13 @@ package struct DirectoryRecord: Sendable, Equatable {
     /// Percent-encodes all but printable ASCII; an empty text is a lone `%`.
     private static func escaped(_ text: String) -> String {
         guard !text.isEmpty else { return "%" }
-        return text.utf8.map { byte in
-            byte > 0x20 && byte < 0x7f && byte != UInt8(ascii: "%")
-                ? String(Unicode.Scalar(byte)) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16)
-        }.joined()
+        return PercentEncoding.encode(text.utf8, uppercase: false) { byte in
+            (0x21...0x7e).contains(byte) && byte != UInt8(ascii: "%")
+        }
     }
 
     private static func unescaped(_ field: ArraySlice<UInt8>) -> String {
-        var bytes = [UInt8]()
-        var rest = field
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            if let value = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) {
-                bytes.append(value)
-            }
-            rest = rest.dropFirst(2)
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        guard field != [UInt8(ascii: "%")] else { return "" }
+        return String(decoding: PercentEncoding.decode(field.span), as: UTF8.self)
     }
 }

@@ -49,7 +49,7 @@ extension FileID {
         var key = UInt64(0)
         var cookie = UInt32(0)
         var end = 0
-        while end < bytes.count, let digit = hexValue(bytes[end]) {
+        while end < bytes.count, let digit = bytes[end].hexValue {
             // Each digit enters the cookie, and pushes the cookie's oldest digit into the key.
             key = key << 4 | UInt64(cookie >> 28)
             cookie = cookie << 4 | UInt32(digit)
@@ -71,16 +71,6 @@ extension FileID {
         let (sum, overflow) = key.addingReportingOverflow(delta)
         guard !overflow else { throw .key(String(decoding: shown)) }
         return (sum, cookie)
-    }
-
-    /// The value of a hexadecimal digit of either case.
-    static func hexValue(_ byte: UInt8) -> UInt8? {
-        // Cookies are random, so a branch on digit versus letter would often be mispredicted. Bit n
-        // of the mask is set if the byte "0" + n is a hexadecimal digit.
-        let digits: UInt64 = 0x007e_0000_007e_03ff
-        let bit = UInt64(byte &- 0x30)
-        guard bit < 64, digits &>> bit & 1 == 1 else { return nil }
-        return byte & 15 &+ 9 &* (byte >> 6)
     }
 
     /// Parses a non-empty run of decimal digits that fits in 64 bits.

@@ -54,11 +54,6 @@ public struct PublicURL: Sendable, Hashable {
             }
         }
         guard !text.utf8.allSatisfy(isAllowed) else { return text }
-        let hex = Array("0123456789ABCDEF".utf8)
-        var bytes: [UInt8] = []
-        for byte in text.utf8 {
-            bytes += isAllowed(byte) ? [byte] : [0x25, hex[Int(byte >> 4)], hex[Int(byte & 15)]]
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        return PercentEncoding.encode(text.utf8, keeping: isAllowed)
     }
 }

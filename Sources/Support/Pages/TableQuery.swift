@@ -1,3 +1,5 @@
+import Model
+
 /// The query parameters that hold the search text, sort order and first row of a page's tables.
 ///
 /// Each table has its own parameter prefix. Its links and forms preserve the parameters of the
@@ -38,14 +40,6 @@ public struct TableQuery: Sendable, Hashable {
     }
 
     private static func escaped(_ text: String) -> String {
-        let hex = Array("0123456789ABCDEF".utf8)
-        var bytes: [UInt8] = []
-        for byte in text.utf8 {
-            switch byte {
-            case 0x30...0x39, 0x41...0x5a, 0x61...0x7a, 0x2d, 0x2e, 0x5f: bytes.append(byte)
-            default: bytes += [0x25, hex[Int(byte >> 4)], hex[Int(byte & 15)]]
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        PercentEncoding.encode(text.utf8) { $0.isAlphanumeric || "-._".utf8.contains($0) }
     }
 }

@@ -1,3 +1,5 @@
+import Model
+
 /// A security configuration that cannot be used; the message never contains a secret.
 package struct SecurityError: Error, Equatable, CustomStringConvertible {
     /// Where the problem is, what it is, and what to do.
@@ -56,7 +58,8 @@ package struct SecuritySettings: Sendable, Equatable {
     package func list(_ name: String) -> [String] {
         guard let entry = entry(name) else { return [] }
         guard !entry.isArray else { return entry.values.filter { !$0.isEmpty } }
-        return entry.values.flatMap { $0.split(separator: ",") }.map(Self.trimmed)
+        return entry.values.flatMap { $0.split(separator: ",") }
+            .map { String($0.trimming(while: \.isWhitespace)) }
             .filter { !$0.isEmpty }
     }
 
@@ -106,12 +109,6 @@ package struct SecuritySettings: Sendable, Equatable {
         let variable = Self.variable(for: name)
         if let value = environment[variable] { return Entry(values: [value], source: variable) }
         return entries[name.lowercased()]
-    }
-
-    private static func trimmed(_ text: Substring) -> String {
-        var text = text.drop(while: \.isWhitespace)
-        while text.last?.isWhitespace == true { text.removeLast() }
-        return String(text)
     }
 }
 

@@ -29,7 +29,7 @@ struct AcceptedCodings: Sendable, Equatable {
             start = end + 1
             var nameEnd = 0
             while nameEnd < item.count, item[nameEnd] != 0x3b { nameEnd += 1 }
-            let name = item.trimming(0..<nameEnd)
+            let name = trimmed(item, 0..<nameEnd)
             let weight = AcceptedCodings.weight(item.extracting(nameEnd..<item.count))
             if ContentCoding.isGzip(item.extracting(name)) {
                 gzip = max(gzip ?? 0, weight)

@@ -1,4 +1,5 @@
 import Bytes
+import Model
 
 /// Formats the `Content-Disposition` header of a file.
 ///
@@ -41,9 +42,7 @@ enum Disposition {
                     if isPlain(byte) {
                         put(byte)
                     } else {
-                        put(0x25)
-                        put(digit(byte >> 4))
-                        put(digit(byte & 15))
+                        PercentEncoding.escape(byte) { put($0) }
                     }
                 }
             } else {
@@ -75,9 +74,5 @@ enum Disposition {
             true
         default: false
         }
-    }
-
-    private static func digit(_ value: UInt8) -> UInt8 {
-        value < 10 ? 0x30 + value : 0x41 + value - 10
     }
 }

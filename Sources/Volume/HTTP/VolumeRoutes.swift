@@ -144,7 +144,7 @@ extension VolumeService {
         }
         let urlName = name.map { range in
             request.withPath { path in
-                PercentDecoding.decode(range.map { path[$0] })
+                String(decoding: PercentEncoding.decode(path.extracting(range)), as: UTF8.self)
             }
         }
         ReadPath.serve(request, exchange, fileID: id, urlName: urlName, context: reads)

@@ -151,7 +151,7 @@ struct EntityTag {
                 if list[end] == 0x22 { isQuoted.toggle() }
                 end += 1
             }
-            var item = list.extracting(list.trimming(start..<end))
+            var item = list.extracting(trimmed(list, start..<end))
             if item.equals("*") { return true }
             if !isStrong, item.starts(with: "W/") { item = item.extracting(2..<item.count) }
             if equals(item) { return true }

@@ -1,3 +1,5 @@
+import Model
+
 /// Formats a `Last-Modified` date: `Tue, 13 May 2014 16:53:20 GMT` (RFC 9110, section 5.6.7).
 ///
 /// It is used on every read, so it does not allocate. It supports all storable times, up to the
@@ -11,20 +13,20 @@ struct LastModified {
         let seconds = seconds & 0xff_ffff_ffff
         let days = seconds / 86_400
         let second = Int(seconds % 86_400)
-        let (year, month, day) = LastModified.civil(days)
+        let date = CivilDate(daysSince1970: Int(days))
         put("SunMonTueWedThuFriSat", Int((days + 4) % 7))
         text[3] = 0x2c
         count = 5
-        put(day)
+        put(date.day)
         count += 1
-        put("JanFebMarAprMayJunJulAugSepOctNovDec", month - 1)
+        put("JanFebMarAprMayJunJulAugSepOctNovDec", date.month - 1)
         count += 1
-        if year > 9999 {
-            text[count] = 0x30 + UInt8(truncatingIfNeeded: year / 10_000)
+        if date.year > 9999 {
+            text[count] = 0x30 + UInt8(truncatingIfNeeded: date.year / 10_000)
             count += 1
         }
-        put(year / 100 % 100)
-        put(year % 100)
+        put(date.year / 100 % 100)
+        put(date.year % 100)
         count += 1
         put(second / 3600)
         put(0x3a as UInt8)
@@ -60,21 +62,5 @@ struct LastModified {
         text[count] = 0x30 + UInt8(truncatingIfNeeded: value / 10)
         text[count + 1] = 0x30 + UInt8(truncatingIfNeeded: value % 10)
         count += 2
-    }
-
-    /// Converts days since 1970 to a Gregorian date.
-    ///
-    /// Years are counted from March, so that the leap day comes last.
-    private static func civil(_ days: UInt64) -> (year: Int, month: Int, day: Int) {
-        let shifted = Int(days) + 719_468
-        let era = shifted / 146_097
-        let dayOfEra = shifted % 146_097
-        let yearOfEra =
-            (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let shiftedMonth = (5 * dayOfYear + 2) / 153
-        let month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-        return (year, month, dayOfYear - (153 * shiftedMonth + 2) / 5 + 1)
     }
 }

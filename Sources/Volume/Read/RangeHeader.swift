@@ -41,7 +41,7 @@ enum RangeHeader: Sendable, Equatable {
         while start <= header.count {
             var end = start
             while end < header.count, header[end] != 0x2c { end += 1 }
-            let item = header.extracting(header.trimming(start..<end))
+            let item = header.extracting(trimmed(header, start..<end))
             start = end + 1
             guard item.count > 0 else { continue }
             switch parseItem(item, size: size) {
@@ -70,8 +70,8 @@ enum RangeHeader: Sendable, Equatable {
         var dash = 0
         while dash < item.count, item[dash] != 0x2d { dash += 1 }
         guard dash < item.count else { return .invalid }
-        let from = item.extracting(item.trimming(0..<dash))
-        let to = item.extracting(item.trimming(dash + 1..<item.count))
+        let from = item.extracting(trimmed(item, 0..<dash))
+        let to = item.extracting(trimmed(item, dash + 1..<item.count))
         guard from.count > 0 else {
             guard let suffix = decimal(to) else { return .invalid }
             guard suffix > 0 else { return .behind }
@@ -98,16 +98,5 @@ enum RangeHeader: Sendable, Equatable {
             value = high || carry || value == .max ? .max : sum
         }
         return value
-    }
-}
-
-extension Span<UInt8> {
-    /// Returns `part` without leading and trailing spaces and tabs.
-    func trimming(_ part: Range<Int>) -> Range<Int> {
-        var low = part.lowerBound
-        var high = part.upperBound
-        while low < high, self[low] == 0x20 || self[low] == 0x09 { low += 1 }
-        while high > low, self[high - 1] == 0x20 || self[high - 1] == 0x09 { high -= 1 }
-        return low..<high
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import FoundationEssentials
+import HTTPServer
 
 /// Parses the custom headers stored with a file, which SeaweedFS calls pairs.
 enum ReadPairs {
@@ -25,14 +26,6 @@ enum ReadPairs {
 
     /// Whether `text` is a valid header name (RFC 9110, section 5.6.2).
     static func isName(_ text: String) -> Bool {
-        !text.isEmpty
-            && text.utf8.allSatisfy { byte in
-                switch byte {
-                case 0x30...0x39, 0x41...0x5a, 0x61...0x7a, 0x21, 0x23...0x27, 0x2a, 0x2b, 0x2d,
-                    0x2e, 0x5e...0x60, 0x7c, 0x7e:
-                    true
-                default: false
-                }
-            }
+        !text.isEmpty && text.utf8.allSatisfy(\.isTokenByte)
     }
 }

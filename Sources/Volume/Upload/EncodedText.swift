@@ -1,5 +1,6 @@
 import FoundationEssentials
 import HTTPServer
+import Model
 
 /// Decodes the text of headers that names its own character set.
 enum EncodedText {
@@ -31,8 +32,8 @@ enum EncodedText {
                 guard let data = Data(base64Encoded: parts[3]) else { return nil }
                 bytes += data
             case "Q", "q":
-                let spaced = parts[3].utf8.map { $0 == 0x5f ? 0x20 : $0 }
-                bytes += PercentDecoding.unescape(spaced, mark: 0x3d)
+                let spaced: [UInt8] = parts[3].utf8.map { $0 == 0x5f ? 0x20 : $0 }
+                bytes += PercentEncoding.decode(spaced.span, mark: UInt8(ascii: "="))
             default: return nil
             }
         }

@@ -1,5 +1,6 @@
 import Bytes
 import HTTPServer
+import Model
 
 /// Finds a parameter in a header such as `form-data; name="file"; filename="a.txt"`.
 ///
@@ -94,7 +95,8 @@ enum MediaParameters {
                     charset = String(decoding: fields[0], as: UTF8.self)
                     part = Array(fields[2])
                 }
-                part = PercentDecoding.unescape(part)
+                let encoded = part
+                part = PercentEncoding.decode(encoded.span)
             }
             bytes += part
             number += 1

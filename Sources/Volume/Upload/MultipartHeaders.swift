@@ -1,5 +1,6 @@
 public import Bytes
 import HTTPServer
+import Model
 
 /// The headers of a multipart part that affect an upload.
 public struct MultipartHeaders: Sendable, Equatable {
@@ -116,55 +117,7 @@ public struct MultipartHeaders: Sendable, Equatable {
     }
 }
 
-/// Decodes percent escapes, leaving malformed ones unchanged.
-enum PercentDecoding {
-    static func decode(_ bytes: some Sequence<UInt8>) -> String {
-        String(decoding: unescape(Array(bytes)), as: UTF8.self)
-    }
-
-    /// Returns the bytes that the escapes stand for; `mark` is the byte that starts an escape.
-    static func unescape(_ source: [UInt8], mark: UInt8 = 0x25) -> [UInt8] {
-        var text: [UInt8] = []
-        text.reserveCapacity(source.count)
-        var i = 0
-        while i < source.count {
-            if source[i] == mark, i + 2 < source.count, let high = hex(source[i + 1]),
-                let low = hex(source[i + 2])
-            {
-                text.append(high << 4 | low)
-                i += 3
-            } else {
-                text.append(source[i])
-                i += 1
-            }
-        }
-        return text
-    }
-
-    private static func hex(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case 0x30...0x39: byte - 0x30
-        case 0x41...0x46: byte - 0x41 + 10
-        case 0x61...0x66: byte - 0x61 + 10
-        default: nil
-        }
-    }
-}
-
 extension BidirectionalCollection<UInt8> {
-    /// The bytes without leading and trailing spaces and tabs.
-    var trimmed: SubSequence {
-        var start = startIndex
-        var end = endIndex
-        while start < end, self[start] == 0x20 || self[start] == 0x09 { formIndex(after: &start) }
-        while end > start {
-            let last = index(before: end)
-            guard self[last] == 0x20 || self[last] == 0x09 else { break }
-            end = last
-        }
-        return self[start..<end]
-    }
-
-    /// The trimmed bytes, decoded as UTF-8.
-    var trimmedText: String { String(decoding: trimmed, as: UTF8.self) }
+    /// The bytes without leading and trailing spaces and tabs, decoded as UTF-8.
+    var trimmedText: String { String(decoding: trimming(while: \.isBlank), as: UTF8.self) }
 }

@@ -136,7 +136,7 @@ final class UploadHead: Sendable {
     /// Returns whether a content type is `multipart/form-data`, ignoring case.
     static func isForm(_ type: Span<UInt8>) -> Bool {
         let name: StaticString = "multipart/form-data"
-        let all = type.trimming(type.indices)
+        let all = trimmed(type, type.indices)
         let length = name.utf8CodeUnitCount
         let end = all.lowerBound + length
         guard all.count >= length, matches(type, all.lowerBound..<end, name) else { return false }

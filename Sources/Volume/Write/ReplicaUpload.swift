@@ -187,12 +187,11 @@ package struct ReplicaUpload: Sendable {
         let bytes = name.utf8
         guard !hasControls else {
             head.writeStaticString("filename*=utf-8''")
-            let hex = Array("0123456789ABCDEF".utf8)
             for byte in bytes {
-                switch byte {
-                case 0x30...0x39, 0x41...0x5a, 0x61...0x7a, 0x2d, 0x2e, 0x5f:
+                if byte.isAlphanumeric || "-._".utf8.contains(byte) {
                     head.writeInteger(byte)
-                default: head.writeBytes([0x25, hex[Int(byte >> 4)], hex[Int(byte & 15)]])
+                } else {
+                    PercentEncoding.escape(byte) { head.writeInteger($0) }
                 }
             }
             return

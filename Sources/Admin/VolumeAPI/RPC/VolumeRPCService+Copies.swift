@@ -162,8 +162,7 @@ extension VolumeRPCService {
             }
             guard let piece else { break }
             rows = after
-            for start in stride(from: 0, to: piece.count, by: VolumeRPCService.pieceBytes) {
-                let part = piece[start..<min(start + VolumeRPCService.pieceBytes, piece.count)]
+            for part in piece.batches(of: VolumeRPCService.pieceBytes) {
                 try await response.write(.with { $0.fileContent = Array(part) })
             }
         }

@@ -2,6 +2,7 @@ import Log
 import Metrics
 import Model
 import Needles
+import PeerCalls
 import Platform
 import RPC
 import Synchronization
@@ -9,18 +10,6 @@ import Volume
 import WireMessages
 
 extension VolumeRPCService {
-    /// The depth of a scrub; the raw values are those of SeaweedFS.
-    private enum ScrubMode: UInt32 {
-        /// Checks that every index entry points to a record.
-        case index = 1
-        /// Reads and verifies all data.
-        case full = 2
-        /// A full scrub that contacts no other server; equivalent to `full` here.
-        case local = 3
-        /// A full scrub through the read path; equivalent to `full` here.
-        case reads = 5
-    }
-
     /// Scrubs the given volumes, or all if none is given, and reports the damaged files.
     func scrubVolume(
         request: VolumeServerPb_ScrubVolumeRequest, context: ServerContext

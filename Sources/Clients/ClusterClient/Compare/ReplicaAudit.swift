@@ -101,10 +101,8 @@ package struct ReplicaAudit {
         var parts = try pairs(own, other)
         var losses: [String] = []
         while losses.isEmpty, let pairs = try parts.next(where: ReplicaAudit.mayBeLost) {
-            for start in stride(from: 0, to: pairs.count, by: ReplicaAudit.batch)
-            where losses.isEmpty {
-                losses = try await self.losses(
-                    among: pairs[start...].prefix(ReplicaAudit.batch), own, other)
+            for batch in pairs.batches(of: ReplicaAudit.batch) where losses.isEmpty {
+                losses = try await self.losses(among: batch, own, other)
             }
         }
         compared[[own, other]] = losses

@@ -22,8 +22,6 @@ package struct ReplicaReader: Sendable {
 
     /// How long a server may take to read a file.
     private static let timeout = Duration.seconds(60)
-    /// SeaweedFS's scrub mode that verifies every checksum.
-    private static let fullScrub: UInt32 = 2
 
     package let address: PeerAddress
     private let channels: PeerChannels
@@ -83,16 +81,11 @@ package struct ReplicaReader: Sendable {
     ///
     /// - Returns: A description of the first damage found, or `nil` if the replica is intact.
     func scrub(_ id: VolumeID) async throws(ClientFailure) -> String? {
-        let request = VolumeServerPb_ScrubVolumeRequest.with {
-            $0.mode = ReplicaReader.fullScrub
-            $0.volumeIds = [id]
-        }
         do throws(PeerError) {
             let found = try await channels.call(address, timeout: nil) {
-                try await $0.unary(Methods.scrubVolume, request)
+                try await $0.unary(Methods.scrubVolume, .full(of: id))
             }
-            return found.details.first
-                ?? (found.brokenVolumeIds.isEmpty ? nil : "the replica is damaged")
+            return found.problems(fallback: "the replica is damaged").first
         } catch {
             throw ClientFailure("the replica could not be verified: \(error)")
         }

@@ -1,3 +1,4 @@
+import Model
 import Platform
 
 /// The file name in a `Content-Disposition` header.
@@ -44,19 +45,7 @@ enum DispositionName {
     private static func extended(_ text: String) -> String? {
         let parts = text.split(separator: "'", maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count == 3, parts[0].lowercased() == "utf-8" else { return nil }
-        var bytes: [UInt8] = []
-        var rest = Array(parts[2].utf8)[...]
-        while let byte = rest.popFirst() {
-            guard byte == 0x25 else {
-                bytes.append(byte)
-                continue
-            }
-            let digits = String(decoding: rest.prefix(2), as: UTF8.self)
-            guard digits.utf8.count == 2, let value = UInt8(digits, radix: 16) else { return nil }
-            bytes.append(value)
-            rest = rest.dropFirst(2)
-        }
-        return PathText.text(bytes)
+        return PercentEncoding.decodeStrictly(Array(parts[2].utf8)).map { PathText.text($0) }
     }
 
     /// The last component of a path, with `_` for control characters; `nil` if it names no file.

@@ -27,14 +27,8 @@ struct ListEntry: Sendable, Equatable {
         guard let attributes, let mode = attributes.mode else {
             preconditionFailure("an entry lacks its attributes")
         }
-        var escaped = ""
-        for byte in path {
-            let isPlain =
-                (0x21...0x7e).contains(byte) && !Self.isFiller(byte) && !"%#\\".utf8.contains(byte)
-            escaped +=
-                isPlain
-                ? String(Unicode.Scalar(byte))
-                : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+        let escaped = PercentEncoding.encode(path) { byte in
+            (0x21...0x7e).contains(byte) && !Self.isFiller(byte) && !"%#\\".utf8.contains(byte)
         }
         return [
             id.map { "/\($0)" } ?? "dir", "./\(escaped)", "v\(version)", "\(attributes.size)B",
@@ -134,16 +128,8 @@ struct ListEntry: Sendable, Equatable {
     }
 
     private static func unescaped(_ text: ArraySlice<UInt8>) throws(Problem) -> [UInt8] {
-        let parts = text.split(separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
-        var bytes = Array(parts[0])
-        for part in parts.dropFirst() {
-            guard part.count >= 2,
-                let byte = UInt8(String(decoding: part.prefix(2), as: UTF8.self), radix: 16)
-            else {
-                throw expected(
-                    "two hexadecimal digits after each %, and %25 for the sign itself", text)
-            }
-            bytes += [byte] + part.dropFirst(2)
+        guard let bytes = PercentEncoding.decodeStrictly(Array(text)) else {
+            throw expected("two hexadecimal digits after each %, and %25 for the sign itself", text)
         }
         return bytes
     }

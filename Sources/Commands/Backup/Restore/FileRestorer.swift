@@ -54,8 +54,8 @@ struct FileRestorer: Sendable {
             var adding = self
             adding.options.addsMissing = true
             let keys = try await takeUndeleted().map(\.key)
-            for start in stride(from: 0, to: keys.count, by: FileRestorer.page) {
-                try await adding.process(Array(keys[start...].prefix(FileRestorer.page)), note)
+            for batch in keys.batches(of: FileRestorer.page) {
+                try await adding.process(Array(batch), note)
             }
         }
         for id in try await takeUndeleted() { differences.add(id, .missing) }

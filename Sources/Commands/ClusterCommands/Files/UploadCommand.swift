@@ -259,12 +259,10 @@ struct UploadCommand: Previewable {
             if !sizes.contains(nil) {
                 uploader.progress.addToTotal(sizes.reduce(0) { $0 + ($1 ?? 0) })
             }
-            for start in stride(from: 0, to: files.count, by: UploadCommand.assignLimit)
-            where !mustStop {
-                let end = min(files.count, start + UploadCommand.assignLimit)
+            for batch in files.batches(of: UploadCommand.assignLimit) where !mustStop {
                 let assignment = try await uploader.cluster.assign(
-                    uploader.uploadOptions, count: end - start)
-                let numbered = files[start..<end].enumerated().lazy.prefix { _ in !mustStop }
+                    uploader.uploadOptions, count: batch.count)
+                let numbered = batch.enumerated().lazy.prefix { _ in !mustStop }
                 await OrderedWork.run(numbered, parallel: transfer.parallel) {
                     [name] number, path in
                     await uploader.store(argument: path, as: name, at: assignment.at(number))

@@ -86,8 +86,8 @@ struct BucketSurvey {
         guard try judge([row])[0].state == .retired else { return false }
         // The first parts go first, so that what an interruption leaves is plainly incomplete.
         keys.sort()
-        for first in stride(from: 0, to: keys.count, by: Self.parallelDeletes) {
-            let calls = keys[first...].prefix(Self.parallelDeletes).map { [client] key in
+        for batch in keys.batches(of: Self.parallelDeletes) {
+            let calls = batch.map { [client] key in
                 BackgroundCall<Result<Void, any Error>>(name: "prune") {
                     Result { try client.delete(key) }.mapError { CommandFailure("\($0)") }
                 }

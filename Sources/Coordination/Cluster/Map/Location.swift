@@ -12,8 +12,14 @@ package struct Location: Sendable, Hashable {
 }
 
 /// Where some servers are, as seen from one rack.
-struct Neighborhood {
-    let serversInRack, otherRacks, otherDataCenters: Int
+package struct Neighborhood {
+    package let serversInRack, otherRacks, otherDataCenters: Int
+
+    package init(serversInRack: Int, otherRacks: Int, otherDataCenters: Int) {
+        self.serversInRack = serversInRack
+        self.otherRacks = otherRacks
+        self.otherDataCenters = otherDataCenters
+    }
 
     init(of main: Location, _ servers: [Location]) {
         var inRack = 0
@@ -60,7 +66,8 @@ extension ReplicaPlacement {
     /// "Same rack", "other rack" and "other data center" are then judged from that rack.
     func fit(_ servers: [Location], main: Location) -> Int { fit(Neighborhood(of: main, servers)) }
 
-    func fit(_ servers: Neighborhood) -> Int {
+    /// Returns the fit of servers that have been counted from the rack of the first replica.
+    package func fit(_ servers: Neighborhood) -> Int {
         min(servers.serversInRack, Int(sameRack) + 1) + min(servers.otherRacks, Int(otherRacks))
             + min(servers.otherDataCenters, Int(otherDataCenters))
     }
@@ -73,7 +80,7 @@ extension ReplicaPlacement {
 
     /// Returns whether adding servers from `pool` can satisfy this setting without moving the
     /// replicas on `chosen`.
-    func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
+    package func canComplete(_ chosen: [Location], from pool: [Location]) -> Bool {
         let best = fit(chosen)
         if best == copies { return true }
         return Set(chosen + pool).contains {

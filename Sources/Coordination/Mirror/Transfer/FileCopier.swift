@@ -41,7 +41,8 @@ struct FileCopier: Sendable {
         var all = try await send(deleted.map { .init(key: $0, condition: .absent) }, over: states)
         let lanes = keys.batches(
             of: max(Self.keysPerLane, (keys.count + Self.lanes - 1) / Self.lanes))
-        let results = await lanes.inParallel { keys throws(StepError) in
+        let results = await lanes.inParallel { lane throws(StepError) in
+            let keys = Array(lane)
             var outcome = Outcome()
             var transfer = UInt64(0)
             let replaced = try await stream.deliver(keys) { pieces, offset throws(StepError) in

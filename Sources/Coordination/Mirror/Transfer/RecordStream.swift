@@ -2,6 +2,9 @@ import Model
 import ReplicaControl
 
 /// Fetches records from a replica: small ones in batches, and large ones piece by piece.
+///
+/// The stream passes the pieces on as they are. The server that stores them assembles and verifies
+/// the records, with `RecordFetcher`.
 struct RecordStream: Sendable {
     /// Takes whole records, or one piece and its offset in a larger record.
     typealias Sink = ([PeerReadReply.Piece], _ offset: UInt64) async throws(StepError) -> Void
@@ -32,11 +35,9 @@ struct RecordStream: Sendable {
             var unfinished: PeerReadReply.Piece?
             try await throttle.run(estimate: min(PeerRead.byteLimit, size * asked.count)) {
                 () throws(StepError) in
-                var pieces = try await source.read(.records(asked, offset: 0)).pieces
-                guard let first = pieces.first, asked.starts(with: pieces.map(\.key)) else {
-                    throw StepError(
-                        .failed, "\(source.server) sent records that were not asked for")
-                }
+                var pieces = try await source.read(.records(asked, offset: 0))
+                    .records(for: asked, from: source.server)
+                let first = pieces[0]
                 if first.condition == .present, first.bytes.count < first.length {
                     pieces = [first]
                     unfinished = first

@@ -19,7 +19,7 @@ public enum PeerList: Sendable, Hashable {
         let text = flag ?? ""
         var addresses: [String] = []
         for part in text.split(separator: ",") {
-            let address = String(part.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
+            let address = String(part.trimming { $0 == " " })
             if !address.isEmpty, !addresses.contains(address) { addresses.append(address) }
         }
         if addresses == ["none"] {

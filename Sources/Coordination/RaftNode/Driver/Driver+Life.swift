@@ -217,20 +217,10 @@ extension LogImage {
 
 /// Formats calendar dates.
 enum Day {
-    /// Formats Unix seconds as `2026-01-03` (Hinnant, "chrono-compatible low-level date
-    /// algorithms").
+    /// Formats Unix seconds as `2026-01-03`.
     static func text(_ seconds: UInt64) -> String {
-        let days = Int(clamping: seconds / 86400) + 719_468
-        let era = days / 146_097
-        let dayOfEra = days % 146_097
-        let yearOfEra =
-            (dayOfEra - dayOfEra / 1460 + dayOfEra / 36524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let shifted = (5 * dayOfYear + 2) / 153
-        let day = dayOfYear - (153 * shifted + 2) / 5 + 1
-        let month = shifted < 10 ? shifted + 3 : shifted - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
+        let date = CivilDate(daysSince1970: Int(seconds / 86400))
         func two(_ value: Int) -> String { value < 10 ? "0\(value)" : "\(value)" }
-        return "\(year)-\(two(month))-\(two(day))"
+        return "\(date.year)-\(two(date.month))-\(two(date.day))"
     }
 }

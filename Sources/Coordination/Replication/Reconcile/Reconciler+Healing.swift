@@ -63,9 +63,8 @@ extension Reconciler {
         try await access.prepareFingerprints()
         var repaired = UInt64(0)
         var unconfirmedKeys = Set<NeedleKey>()
-        for start in stride(from: 0, to: keys.count, by: PeerRead.keyLimit) {
-            let batch = try await heal(
-                batch: Array(keys[start...].prefix(PeerRead.keyLimit)), from: peers)
+        for part in keys.batches(of: PeerRead.keyLimit) {
+            let batch = try await heal(batch: Array(part), from: peers)
             repaired += batch.repaired
             unconfirmedKeys.formUnion(batch.unconfirmedKeys)
         }

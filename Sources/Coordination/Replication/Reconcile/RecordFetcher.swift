@@ -68,10 +68,8 @@ struct RecordFetcher {
         guard !keys.isEmpty else { return nil }
         let asked = Array(keys.prefix(partial == nil ? batchSize : 1))
         let query = PeerRead.Query.records(asked, offset: partial?.received ?? 0)
-        let pieces = try await access.read(query, from: peer).pieces
-        guard !pieces.isEmpty, asked.starts(with: pieces.map(\.key)) else {
-            throw StepError(.failed, "\(peer.address) did not send the records that were asked for")
-        }
+        let pieces = try await access.read(query, from: peer)
+            .records(for: asked, from: peer.address)
         let (outcomes, rest) = try await access.run { [partial] volume in
             try RecordFetcher.take(pieces, after: partial, for: volume)
         }

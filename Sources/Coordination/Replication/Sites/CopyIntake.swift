@@ -80,8 +80,8 @@ package final class CopyIntake: Sendable {
             state.withLock { $0.requests[id] = $0.requests[id].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
         var outcomes: [CopyRequest.Outcome] = []
-        for first in stride(from: 0, to: records.count, by: CopyIntake.window) {
-            let results = await records.indices[first...].prefix(CopyIntake.window).inParallel {
+        for window in records.indices.batches(of: CopyIntake.window) {
+            let results = await window.inParallel {
                 [self] index throws(StepError) in
                 try await apply(
                     records[index], request.files[index], request.generation, to: volume)

@@ -1,4 +1,5 @@
 import CNGHTTP2
+import Model
 
 /// The fields of outgoing headers or trailers.
 struct HeaderList {
@@ -75,37 +76,14 @@ enum Framing {
             (0x20...0x7e).contains(byte) && byte != UInt8(ascii: "%")
         }
         if text.utf8.allSatisfy(isPlain) { return text }
-        let digits = Array("0123456789ABCDEF".utf8)
-        var bytes: [UInt8] = []
-        for byte in text.utf8 {
-            if isPlain(byte) {
-                bytes.append(byte)
-            } else {
-                bytes += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        return PercentEncoding.encode(text.utf8, keeping: isPlain)
     }
 
     /// Decodes a `grpc-message`, leaving invalid escapes unchanged.
     static func percentDecoded(_ text: String) -> String {
         guard text.utf8.contains(UInt8(ascii: "%")) else { return text }
-        func digit(_ byte: UInt8) -> UInt8? {
-            Character(UnicodeScalar(byte)).hexDigitValue.map { UInt8($0) }
-        }
-        var rest = Array(text.utf8)[...]
-        var bytes: [UInt8] = []
-        while let byte = rest.popFirst() {
-            if byte == UInt8(ascii: "%"), rest.count >= 2, let high = digit(rest[rest.startIndex]),
-                let low = digit(rest[rest.startIndex + 1])
-            {
-                bytes.append(high << 4 | low)
-                rest = rest.dropFirst(2)
-            } else {
-                bytes.append(byte)
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        let bytes = Array(text.utf8)
+        return String(decoding: PercentEncoding.decode(bytes.span), as: UTF8.self)
     }
 
     /// Formats a `grpc-timeout`: at most eight digits and a unit, rounded up.

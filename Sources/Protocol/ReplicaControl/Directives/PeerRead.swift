@@ -153,4 +153,14 @@ package struct PeerReadReply: Sendable, Hashable {
     package var keepsTombstonesFor = Duration.zero
 
     package init() {}
+
+    /// Returns the pieces of a reply to `records`, which must be those of the first keys asked for.
+    package func records(
+        for asked: [NeedleKey], from server: PeerAddress
+    ) throws(StepError) -> [Piece] {
+        guard !pieces.isEmpty, asked.starts(with: pieces.map(\.key)) else {
+            throw StepError(.failed, "\(server) did not send the records that were asked for")
+        }
+        return pieces
+    }
 }
