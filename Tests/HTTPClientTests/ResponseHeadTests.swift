@@ -33,7 +33,7 @@ import Testing
             ("200", length + chunked, .chunked, true), ("200", "", .untilClose, false),
             ("404", length + "Connection: close\r\n", .length(7), false),
             ("204", "", .none, true), ("304", length, .none, true),
-        ] as [(String, String, ResponseFraming, Bool)] {
+        ] as [(String, String, ReceivedFraming, Bool)] {
             let head = try #require(try head("HTTP/1.1 \(status) x\r\n\(lines)\r\n"))
             #expect(head.framing == framing && head.keepsOpen == keepsOpen, "\(status) \(lines)")
         }

@@ -94,9 +94,9 @@ import WireMessages
         let address = PeerAddress(host: "a", port: 1, grpcPort: 1)
         let channel = ClientChannel(
             to: address, loop: loop, silence: KeepaliveSettings(), tls: .grpcClient)
-        var client: ClientConnection?
+        var client: RPCClientConnection?
         loop.open(near) {
-            let connection = ClientConnection(
+            let connection = RPCClientConnection(
                 $0, to: address, silence: KeepaliveSettings(), channel)
             $0.events = connection
             client = connection
@@ -104,7 +104,7 @@ import WireMessages
         loop.open(far) { $0.events = ServerConnection($0, rules: rules) }
         var frames: [UInt8] = []
         for _ in 0..<3 {
-            let call = ClientCall(
+            let call = RPCClientCall(
                 path: "/a/b", timeout: nil, isForwarded: false,
                 request: WireParts([0, 0, 0, 0, 0]), loop: loop
             )

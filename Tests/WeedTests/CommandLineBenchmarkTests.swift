@@ -83,7 +83,7 @@ struct CommandLineBenchmarkTests {
         let path = "\(NSTemporaryDirectory())/weed-list-\(UInt64.random(in: 0 ... .max))"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let files = (1...50).map {
-            UploadedFile(id: FileID(volume: 3, key: UInt64($0) << 30, cookie: UInt32($0)))
+            WrittenFile(id: FileID(volume: 3, key: UInt64($0) << 30, cookie: UInt32($0)))
         }
         try FileList.write(files, to: path)
         #expect(try FileList.read(path) == files)

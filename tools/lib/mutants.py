@@ -125,7 +125,7 @@ MUTANTS = {
         "        } else if message.term + 1 < term {\n            rejectOlderTerm(message)\n            return\n"),
     "a follower that was started again is not shown what is committed": (
         CORE + "RaftCore+Leading.swift",
-        "if leadership.sequence % Leadership.roundsPerAppend == 0 {",
+        "if leadership.sequence % LeaderProgress.roundsPerAppend == 0 {",
         "if leadership.sequence == 0 {"),
     "a node that has pledged itself does so again": (
         BOOTSTRAP + "Bootstrap.swift",

@@ -3,7 +3,7 @@ import ReplicaControl
 import Replication
 
 /// An open replica on one of the sites, as a round has seen it.
-struct SiteReplica: ReplicaReader {
+struct SiteReplica: QueryableReplica {
     let site: any SiteAccess
     let server: PeerAddress
     let entry: ReplicaEntry

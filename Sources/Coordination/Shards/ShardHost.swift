@@ -27,7 +27,7 @@ package final class ShardHost: Sendable {
     private let store: ShardStore
     private let intake: ShardIntake
     private let access: ShardAccess
-    private let locator = ShardLocator()
+    private let locator = ShardLocationUpdater()
     private let directories = Mutex<[Int: (keeper: ShardKeeper, scrubber: ShardScrubber)]>([:])
     private let stopFlag = Atomic(false)
 

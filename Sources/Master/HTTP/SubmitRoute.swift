@@ -9,7 +9,7 @@ import ReplicaControl
 import Sockets
 
 /// The JSON body of a volume server's response to an upload or delete.
-private struct UploadResponse: Decodable {
+private struct VolumeServerReply: Decodable {
     var name: String?
     var size: UInt64?
     var eTag: String?
@@ -18,7 +18,7 @@ private struct UploadResponse: Decodable {
 
     init(_ response: ClientResponse) {
         let body = Data(response.body.readableBytesView)
-        self = (try? JSONDecoder().decode(UploadResponse.self, from: body)) ?? .init()
+        self = (try? JSONDecoder().decode(VolumeServerReply.self, from: body)) ?? .init()
     }
 
     private init() {}
@@ -182,7 +182,7 @@ extension MasterHandler {
     private static func submitted(
         _ response: ClientResponse, fid: String, publicURL: String, isRaw: Bool, pretty: Bool
     ) -> Reply {
-        let upload = UploadResponse(response)
+        let upload = VolumeServerReply(response)
         guard (200..<300).contains(response.status) else {
             let text = upload.error ?? "the volume server returned \(response.failure)"
             if response.status == 503 { return Refusal(503, text).reply(pretty: pretty) }
@@ -253,7 +253,7 @@ extension MasterHandler {
         } catch {
             throw PeerError(.unreachable, error.volumeServerMessage)
         }
-        let outcome = UploadResponse(response)
+        let outcome = VolumeServerReply(response)
         if let error = outcome.error { throw PeerError(.failed, error) }
         guard (200..<300).contains(response.status) || response.status == 404 else {
             throw PeerError(.failed, "volume server \(address) returned \(response.failure)")

@@ -11,7 +11,7 @@ public struct ResponseHead: Sendable {
     public let contentLength: UInt64?
     /// Header lines, each ended by CR LF.
     private let lines: ByteBuffer
-    let framing: ResponseFraming
+    let framing: ReceivedFraming
     /// Whether another request may follow on the connection.
     let keepsOpen: Bool
 
@@ -102,7 +102,7 @@ public struct ResponseHead: Sendable {
 }
 
 /// How the end of a response body is determined.
-enum ResponseFraming: Sendable, Equatable {
+enum ReceivedFraming: Sendable, Equatable {
     case none
     case length(UInt64)
     case chunked

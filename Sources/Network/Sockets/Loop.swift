@@ -47,7 +47,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     var ended: [Connection] = []
     /// Connections on mock sockets.
     var scripted: [Connection] = []
-    var timers = TimerQueue()
+    var timers = LoopTimerQueue()
     private var timerNumber: UInt64 = 0
     /// The work queued by `later`.
     var laterWork: [() -> Void] = []

@@ -24,7 +24,7 @@ public final class LoopTimer {
 }
 
 /// A binary min-heap of timers, ordered by deadline.
-struct TimerQueue {
+struct LoopTimerQueue {
     private var heap: [LoopTimer] = []
 
     /// The earliest deadline.

@@ -4,7 +4,7 @@ import LMDB
 import Platform
 
 /// The result of a forced recovery (`weed raft recover`) of masters that lost their quorum.
-public struct RecoveryReport: Sendable {
+public struct ForcedRecoveryReport: Sendable {
     /// The id of the node whose directory was recovered.
     public let node: NodeID
     /// Whether this node's log was kept; otherwise it was emptied, to be replicated again.
@@ -55,7 +55,7 @@ extension RaftOffline {
     /// to rejoin.
     public static func recover(
         _ directory: String, keep: [NodeID], commands: [[UInt8]]
-    ) throws(RaftLogError) -> RecoveryReport {
+    ) throws(RaftLogError) -> ForcedRecoveryReport {
         let log = try RaftLog(directory: directory, .existing)
         defer { log.close() }
         let image = try log.load()
@@ -79,7 +79,7 @@ extension RaftOffline {
                 try contents.empty(next, txn)
             }
         }
-        return RecoveryReport(
+        return ForcedRecoveryReport(
             node: log.nodeID, isLogKept: isLogKept, lastIndex: last.index, lastTerm: last.term,
             commit: image.hardState.commit, before: before, after: after, identity: next,
             copy: copy)

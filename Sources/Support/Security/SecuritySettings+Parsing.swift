@@ -55,8 +55,8 @@ extension SecuritySettings {
         _ text: String, _ path: String
     ) throws(SecurityError) -> [(String, Entry)] {
         do {
-            let root = try JSONDecoder().decode([String: JSONValue].self, from: Data(text.utf8))
-            return JSONValue.object(root).entries(named: nil, source: path)
+            let root = try JSONDecoder().decode([String: JSONSetting].self, from: Data(text.utf8))
+            return JSONSetting.object(root).entries(named: nil, source: path)
         } catch {
             throw SecurityError("\(path) is not a valid JSON object")
         }
@@ -64,10 +64,10 @@ extension SecuritySettings {
 }
 
 /// Any JSON value, with scalars as text.
-private enum JSONValue: Decodable {
+private enum JSONSetting: Decodable {
     case scalar(String)
-    case array([JSONValue])
-    case object([String: JSONValue])
+    case array([JSONSetting])
+    case object([String: JSONSetting])
 
     init(from decoder: any Decoder) throws {
         let value = try decoder.singleValueContainer()
@@ -82,9 +82,9 @@ private enum JSONValue: Decodable {
         } else if let number = try? value.decode(Double.self) {
             self = .scalar("\(number)")
         } else if (try? decoder.unkeyedContainer()) != nil {
-            self = .array(try value.decode([JSONValue].self))
+            self = .array(try value.decode([JSONSetting].self))
         } else {
-            self = .object(try value.decode([String: JSONValue].self))
+            self = .object(try value.decode([String: JSONSetting].self))
         }
     }
 

@@ -78,7 +78,7 @@ struct LocalChunkFetcher: ChunkFetcher {
     }
 
     private func open(
-        _ chunk: FileID, in shards: UnconvertedVolume, _ loop: Loop,
+        _ chunk: FileID, in shards: OpenUnconvertedVolume, _ loop: Loop,
         _ then: @escaping ChunkCompletion
     ) {
         let pool = unconverted.pool

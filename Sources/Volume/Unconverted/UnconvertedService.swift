@@ -63,7 +63,7 @@ package final class UnconvertedService: Sendable {
     }
 
     /// Responds to a read; called on the request's event loop.
-    func read(_ job: ReadJob, from volume: UnconvertedVolume) {
+    func read(_ job: ReadJob, from volume: OpenUnconvertedVolume) {
         let id = job.fileID
         job.exchange.loop.run({ try volume.read(id.key, cookie: id.cookie) }, on: pool) {
             [self] result in

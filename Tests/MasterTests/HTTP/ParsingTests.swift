@@ -78,11 +78,11 @@ import Testing
     }
 
     @Test func volumeNumbersAreShownInRanges() {
-        #expect(DirectoryStatus.ranges([1, 2, 3, 4, 5, 7]) == " 1-5 7")
-        #expect(DirectoryStatus.ranges([]) == "")
-        #expect(DirectoryStatus.ranges([3]) == " 3")
+        #expect(TopologyJSON.ranges([1, 2, 3, 4, 5, 7]) == " 1-5 7")
+        #expect(TopologyJSON.ranges([]) == "")
+        #expect(TopologyJSON.ranges([3]) == " 3")
         #expect(
-            DirectoryStatus.ranges([1, 2, 9, VolumeID.max - 1, .max])
+            TopologyJSON.ranges([1, 2, 9, VolumeID.max - 1, .max])
                 == " 1-2 9 4294967294-4294967295")
     }
 }

@@ -151,7 +151,7 @@ package final class MasterAdminRoutes: MasterAdminHandler {
             [core] stream in
             let topology = try stream.listing.snapshot().topology
             try await stream.object {
-                try await DirectoryStatus(topology: topology, stream: stream).write()
+                try await TopologyJSON(topology: topology, stream: stream).write()
                 stream.json.field("TopologyId", core.topologyID)
                 stream.json.field("Version", core.configuration.version)
             }

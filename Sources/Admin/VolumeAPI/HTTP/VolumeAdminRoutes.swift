@@ -135,10 +135,10 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
                 body: ByteBuffer(string: text))
         }
         let showsCookies = service.configuration.access.showsCookies(to: exchange)
-        let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
+        let address = TableQuery(prefixes: VolumeServerPage.tables) { request.query[$0] }
         // Render off the event loop, because a server may have very many volumes.
         Task {
-            let markup = StatusPage.html(service, address).markup
+            let markup = VolumeServerPage.html(service, address).markup
             let html = showsCookies ? markup : CookieMask.text(markup)
             exchange.loop.execute {
                 service.respond(

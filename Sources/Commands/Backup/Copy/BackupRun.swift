@@ -115,7 +115,7 @@ package struct BackupRun {
         let facts =
             "\(directory.path) has backups of cluster \"\(earlier)\", and \(source.name) leads "
             + "cluster \"\(generation.cluster)\""
-        var identity = ClusterIdentity(source: source, directory: directory)
+        var identity = SameClusterCheck(source: source, directory: directory)
         if !options.rebinds, let reason = try await identity.mismatchReason() {
             throw ClientFailure.state(
                 "\(facts); \(reason): check -master, choose another -dir, or pass -rebind if it "

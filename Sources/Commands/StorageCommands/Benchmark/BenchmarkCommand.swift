@@ -133,7 +133,7 @@ struct BenchmarkCommand: Previewable {
 
     private func phases(_ runner: BenchmarkRunner) throws -> [PhaseResult] {
         var results: [PhaseResult] = []
-        var files: [UploadedFile]
+        var files: [WrittenFile]
         if writes {
             let written = try runner.run(.write, total: count, files: [], list: list)
             results.append(written)

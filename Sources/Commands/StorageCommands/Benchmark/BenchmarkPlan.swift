@@ -55,7 +55,7 @@ enum PhaseKind: String, Sendable {
 }
 
 /// A file that the benchmark has written.
-struct UploadedFile: Sendable, Hashable {
+struct WrittenFile: Sendable, Hashable {
     let id: FileID
 }
 

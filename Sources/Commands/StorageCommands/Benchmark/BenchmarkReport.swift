@@ -114,7 +114,7 @@ struct BenchmarkReport {
 
 /// Reads and writes the `-list` file, which has one file id per line.
 enum FileList {
-    static func write(_ files: [UploadedFile], to path: String) throws(CommandFailure) {
+    static func write(_ files: [WrittenFile], to path: String) throws(CommandFailure) {
         guard let stream = unsafe fopen(path, "w") else { throw failure("write", path) }
         for file in files {
             unsafe fputs("\(file.id)\n", stream)
@@ -123,10 +123,10 @@ enum FileList {
     }
 
     /// Reads the ids, and throws if a line is malformed or the file has no ids.
-    static func read(_ path: String) throws(CommandFailure) -> [UploadedFile] {
+    static func read(_ path: String) throws(CommandFailure) -> [WrittenFile] {
         guard let stream = unsafe fopen(path, "r") else { throw failure("read", path) }
         defer { unsafe fclose(stream) }
-        var files: [UploadedFile] = []
+        var files: [WrittenFile] = []
         var line = [CChar](repeating: 0, count: 256)
         var number = 0
         while unsafe fgets(&line, CInt(line.count), stream) != nil {
@@ -135,7 +135,7 @@ enum FileList {
             let text = String(decoding: bytes, as: UTF8.self)
             guard !text.isEmpty else { continue }
             do {
-                files.append(UploadedFile(id: try FileID(text)))
+                files.append(WrittenFile(id: try FileID(text)))
             } catch {
                 throw CommandFailure("\(path), line \(number): \(error.description)")
             }

@@ -18,7 +18,7 @@ struct PhaseResult: Sendable {
     var measured: WorkerResult
 
     /// The files that the phase wrote.
-    var files: [UploadedFile] { measured.files }
+    var files: [WrittenFile] { measured.files }
 }
 
 /// Runs the phases of a benchmark, one after the other.
@@ -71,7 +71,7 @@ struct BenchmarkRunner {
     /// `files` are the files to read or delete. If the phase aborts and `list` is a path, the ids
     /// of the acknowledged uploads are saved there for later verification.
     func run(
-        _ kind: PhaseKind, total: Int, files: [UploadedFile], list: String = ""
+        _ kind: PhaseKind, total: Int, files: [WrittenFile], list: String = ""
     ) throws(CommandFailure) -> PhaseResult {
         let progress = PhaseProgress(total: total)
         let began = ContinuousClock.now

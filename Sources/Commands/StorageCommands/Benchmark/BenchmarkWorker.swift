@@ -8,7 +8,7 @@ final class BenchmarkWorkers {
     private let plan: BenchmarkPlan
     private let kind: PhaseKind
     private let progress: PhaseProgress
-    private let files: [UploadedFile]
+    private let files: [WrittenFile]
     private let http: HTTPClient
     private let loop: Loop
     private let done: (WorkerResult) -> Void
@@ -32,7 +32,7 @@ final class BenchmarkWorkers {
     static let messageLimit = 5
 
     init(
-        plan: BenchmarkPlan, kind: PhaseKind, progress: PhaseProgress, files: [UploadedFile],
+        plan: BenchmarkPlan, kind: PhaseKind, progress: PhaseProgress, files: [WrittenFile],
         http: HTTPClient, loop: Loop, done: @escaping (WorkerResult) -> Void
     ) {
         self.plan = plan
@@ -118,7 +118,7 @@ final class BenchmarkWorkers {
                     done(
                         Result { () throws(BenchmarkError) -> Int in
                             try Responses.expect([200, 201], response.get(), "upload of \(file)")
-                            result.files.append(UploadedFile(id: file))
+                            result.files.append(WrittenFile(id: file))
                             return plan.size
                         })
                 }
@@ -222,7 +222,7 @@ struct WorkerResult: Sendable {
     /// The number of payload bytes transferred.
     var bytes = 0
     /// The files that were written.
-    var files: [UploadedFile] = []
+    var files: [WrittenFile] = []
     /// The messages of the first few failures.
     var messages: [String] = []
 }

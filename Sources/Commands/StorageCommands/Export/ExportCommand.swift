@@ -93,7 +93,7 @@ struct ExportCommand: Previewable {
         }
         guard masters != nil || node == nil else { throw UsageError("-node requires -master") }
         guard limit >= 0 else { throw UsageError("-limit must be 0 (no limit) or more") }
-        guard newer.isEmpty || LocalTime.parse(newer) != nil else {
+        guard newer.isEmpty || ExportTime.parse(newer) != nil else {
             throw UsageError("-newer=\(newer) is not a time such as 2006-01-02T15:04:05")
         }
         do {
@@ -139,7 +139,7 @@ struct ExportCommand: Previewable {
         let source = try openSource()
         var filter = Exporter.Filter()
         filter.skipsChunks = skipsChunks
-        filter.newer = LocalTime.parse(newer) ?? 0
+        filter.newer = ExportTime.parse(newer) ?? 0
         filter.limit = limit
         let format = try NameFormat(nameFormat)
         let result: Exporter.Output

@@ -29,7 +29,7 @@ final class ExportListing: ExportList {
         guard format == .json else {
             let columns: [any CustomStringConvertible] = [
                 id, Terminal.line(name), needle.length, needle.isCompressed, Terminal.line(mime),
-                LocalTime.text(needle.lastModified ?? 0), needle.ttl, isDeleted, range.lowerBound,
+                ExportTime.text(needle.lastModified ?? 0), needle.ttl, isDeleted, range.lowerBound,
                 range.upperBound,
             ]
             return output.line(columns.map(\.description).joined(separator: "\t"))
@@ -55,7 +55,7 @@ final class ExportListing: ExportList {
 }
 
 /// Formats and parses times such as `2006-01-02T15:04:05`, in the local time zone.
-enum LocalTime {
+enum ExportTime {
     static func text(_ seconds: UInt64) -> String {
         var time = time_t(clamping: seconds)
         var fields = unsafe tm()

@@ -7,7 +7,7 @@ extension RaftCore {
     mutating func lead() {
         assert(hasMajority(granted.contains), "a leader has the votes of a majority")
         become(.leader, term: term, leader: id)
-        leadership = Leadership()
+        leadership = LeaderProgress()
         // Use the election's duration as the first sample of commit latency. Like a commit, an
         // election takes a round trip and a disk write by a quorum.
         delays.commit.record(now - votedAt, now: now)
@@ -33,7 +33,7 @@ extension RaftCore {
             : leadership.peers.contains { $0.id == node && $0.match >= index }
     }
 
-    mutating func endLeadership() { leadership = Leadership() }
+    mutating func endLeadership() { leadership = LeaderProgress() }
 
     /// Adds an entry of this term to the leader's log.
     @discardableResult
@@ -117,11 +117,11 @@ extension RaftCore {
             leadership.isHeartbeatCapped ? RaftSettings.defaultHeartbeat : settings.heartbeat
         leadership.heartbeatDue = now + min(settings.heartbeat, longest)
         leadership.rounds.append((sequence: leadership.sequence, sent: now))
-        if leadership.rounds.count > Leadership.roundLimit { leadership.rounds.removeFirst() }
+        if leadership.rounds.count > LeaderProgress.roundLimit { leadership.rounds.removeFirst() }
         for position in leadership.peers.indices {
             // A restarted follower does not know how far its log matches the leader's, so it cannot
             // use a heartbeat's commit index. A periodic append lets the follower find out.
-            if leadership.sequence % Leadership.roundsPerAppend == 0 {
+            if leadership.sequence % LeaderProgress.roundsPerAppend == 0 {
                 leadership.peers[position].isAppendDue = true
             }
             let peer = leadership.peers[position]
@@ -177,7 +177,7 @@ extension RaftCore {
         let membership = history.latest.membership
         var sequences = leadership.peers.filter { membership.isVoter($0.id) }.map(\.sequence)
         if membership.isVoter(id) { sequences.append(leadership.sequence) }
-        guard let round = Leadership.quorum(sequences, of: membership) else { return }
+        guard let round = LeaderProgress.quorum(sequences, of: membership) else { return }
         if let sent = leadership.confirm(round), !wasJustPaused {
             delays.network.record(now - sent, now: now)
         }
@@ -195,7 +195,7 @@ extension RaftCore {
         let living = trusted.count(where: isAlive) + (membership.isVoter(id) ? 1 : 0)
         var matches = (living >= membership.quorum ? trusted : voters).map(\.match)
         if membership.isVoter(id) { matches.append(persistence.durableIndex) }
-        guard let index = Leadership.quorum(matches, of: membership), index > commit,
+        guard let index = LeaderProgress.quorum(matches, of: membership), index > commit,
             log.term(at: index) == term
         else { return }
         setCommit(index)

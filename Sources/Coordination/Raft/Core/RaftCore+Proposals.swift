@@ -98,7 +98,7 @@ extension RaftCore {
         return membership
     }
 
-    // MARK: Leadership transfer
+    // MARK: LeaderProgress transfer
 
     /// Transfers leadership to a voter, by default the most up-to-date one.
     ///

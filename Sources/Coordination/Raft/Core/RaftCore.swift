@@ -51,7 +51,7 @@ public struct RaftCore: Sendable {
     /// The flag is cleared when a leader becomes known.
     var mayCampaignAsLearner = false
 
-    var leadership = Leadership()
+    var leadership = LeaderProgress()
 
     /// The index of the last entry handed to the state machine.
     ///

@@ -3,14 +3,14 @@ import Needles
 package import ReplicaControl
 
 /// Answers queries about one replica, wherever that is.
-package protocol ReplicaReader: Sendable {
+package protocol QueryableReplica: Sendable {
     /// The replica's server, for messages.
     var name: String { get }
     func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply
 }
 
 /// Reads a peer of the local replica, or without a peer, that replica itself.
-private struct MemberReader: ReplicaReader {
+private struct MemberReader: QueryableReplica {
     let access: ReplicaAccess
     let peer: ReplicaPeer?
 
@@ -53,8 +53,8 @@ package struct ReplicaDiff {
     /// The maximum number of local keys that one range digest covers.
     static let keysPerRange = 1024
 
-    private let own: any ReplicaReader
-    private let peers: [any ReplicaReader]
+    private let own: any QueryableReplica
+    private let peers: [any QueryableReplica]
     /// The keys whose sections were not compared yet.
     private var uncompared: ClosedRange<NeedleKey>? = 0...NeedleKey.max
     /// The keys of sections that may differ, and whose ranges were not compared yet, ascending.
@@ -66,7 +66,7 @@ package struct ReplicaDiff {
     private(set) var hasIncompletePeer = false
 
     /// Creates a diff; without peers, every live file counts as a difference.
-    package init(own: any ReplicaReader, peers: [any ReplicaReader]) {
+    package init(own: any QueryableReplica, peers: [any QueryableReplica]) {
         self.own = own
         self.peers = peers
     }
@@ -166,7 +166,7 @@ package struct ReplicaDiff {
     }
 
     private mutating func read(
-        _ query: PeerRead.Query, from peer: any ReplicaReader
+        _ query: PeerRead.Query, from peer: any QueryableReplica
     ) async throws(StepError) -> PeerReadReply {
         let reply = try await peer.read(query)
         if reply.isIncomplete { hasIncompletePeer = true }

@@ -24,7 +24,7 @@ struct ShardConversion {
     private var lostFiles: UInt64 = 0
 
     init(
-        _ extraction: ShardExtraction, local: UnconvertedShards?,
+        _ extraction: ShardExtraction, local: UnconvertedShardFiles?,
         _ environment: any UnconvertedEnvironment, pacer: Pacer,
         progress: @escaping (UInt64) throws -> Void
     ) throws {

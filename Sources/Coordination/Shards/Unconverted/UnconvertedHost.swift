@@ -15,11 +15,11 @@ package final class UnconvertedHost: Sendable {
     private static let countTime = Duration.seconds(60)
 
     private struct State {
-        var volumes: [VolumeID: UnconvertedVolume] = [:]
+        var volumes: [VolumeID: OpenUnconvertedVolume] = [:]
         var entries: [UnconvertedShardEntry] = []
         var frozen: [ShardStatus] = []
         /// The volumes with a TTL; the next to expire comes first.
-        var expiring: [UnconvertedShards] = []
+        var expiring: [UnconvertedShardFiles] = []
         /// The volumes that have been used since their deletes were last counted.
         var used: Set<VolumeID> = []
         var countAt = Duration.zero
@@ -56,15 +56,15 @@ package final class UnconvertedHost: Sendable {
         }
         let encoded = found.filter { $0.value.contains { $0.kind != .settings } }
         let cache = LargeRecordCache()
-        var volumes: [VolumeID: UnconvertedVolume] = [:]
+        var volumes: [VolumeID: OpenUnconvertedVolume] = [:]
         for (name, files) in encoded.sorted(by: { "\($0.key)" < "\($1.key)" }) {
             if files.allSatisfy({ $0.kind.freeze != nil || $0.kind == .settings }) {
                 // A removal was interrupted just before its end.
                 for file in files where file.kind != .settings { try? file.remove() }
             } else if let other = volumes[name.id]?.shards.name {
                 logger.warning("ignoring the shards of \(name), because \(other) has the same id")
-            } else if let shards = UnconvertedShards(files, environment) {
-                volumes[name.id] = UnconvertedVolume(shards, cache, environment, logger: logger)
+            } else if let shards = UnconvertedShardFiles(files, environment) {
+                volumes[name.id] = OpenUnconvertedVolume(shards, cache, environment, logger: logger)
                 if !shards.hasIndex {
                     logger.warning("\(name).ecx is missing or unreadable: other servers must serve")
                 }
@@ -103,11 +103,11 @@ package final class UnconvertedHost: Sendable {
     package func hasShards(of id: VolumeID) -> Bool { find(id) != nil }
 
     /// Returns the volume if this server has its index and a shard, and no replica of it.
-    package func volume(_ id: VolumeID) -> UnconvertedVolume? {
+    package func volume(_ id: VolumeID) -> OpenUnconvertedVolume? {
         find(id).flatMap { $0.shards.hasIndex && !environment.hasReplica(of: id) ? $0 : nil }
     }
 
-    private func find(_ id: VolumeID) -> UnconvertedVolume? {
+    private func find(_ id: VolumeID) -> OpenUnconvertedVolume? {
         state.withLock { state in
             if state.volumes[id] != nil { state.used.insert(id) }
             return state.volumes[id]
@@ -209,7 +209,7 @@ package final class UnconvertedHost: Sendable {
         if !used.isEmpty { publish(used) }
     }
 
-    private func remove(_ numbers: [Int], of shards: UnconvertedShards) throws(StepError) {
+    private func remove(_ numbers: [Int], of shards: UnconvertedShardFiles) throws(StepError) {
         try shards.remove(numbers)
         if shards.numbers.isEmpty {
             state.withLock { $0.onRemoval }?(shards.name.id)

@@ -24,14 +24,14 @@ final class UnconvertedPeers: Sendable {
     }
 
     let name: VolumeName
-    let local: UnconvertedShards?
+    let local: UnconvertedShardFiles?
     /// Whether the locations are those of a conversion, all of which must answer.
     let isFixed: Bool
     private let environment: any UnconvertedEnvironment
     private let state: Mutex<State>
 
     init(
-        _ name: VolumeName, local: UnconvertedShards?, fixed: [ShardLocation]? = nil,
+        _ name: VolumeName, local: UnconvertedShardFiles?, fixed: [ShardLocation]? = nil,
         _ environment: any UnconvertedEnvironment
     ) {
         self.name = name

@@ -8,11 +8,11 @@ package final class ClientChannel {
     private let silence: KeepaliveSettings
     private let tls: TLSEndpoint
     /// The connection for new calls.
-    private var connection: ClientConnection?
+    private var connection: RPCClientConnection?
     /// All open connections, including those that only finish their calls.
-    private var connections: [ClientConnection] = []
+    private var connections: [RPCClientConnection] = []
     /// Calls that wait for the connection.
-    private var waiting: [ClientCall] = []
+    private var waiting: [RPCClientCall] = []
     private var isDialing = false
     private var isClosed = false
 
@@ -25,7 +25,7 @@ package final class ClientChannel {
     }
 
     /// Sends a call, over a new connection if there is none.
-    func start(_ call: ClientCall) {
+    func start(_ call: RPCClientCall) {
         guard !isClosed else {
             return call.end(RPCError(code: .unavailable, message: "this server is stopping"))
         }
@@ -51,7 +51,7 @@ package final class ClientChannel {
         switch result {
         case .success(let socket) where isClosed: socket.close()
         case .success(let socket):
-            let connection = ClientConnection(socket, to: address, silence: silence, self)
+            let connection = RPCClientConnection(socket, to: address, silence: silence, self)
             self.connection = connection
             connections.append(connection)
             socket.events = connection
@@ -66,12 +66,12 @@ package final class ClientChannel {
     }
 
     /// Stops using `connection` for new calls.
-    func forget(_ connection: ClientConnection) {
+    func forget(_ connection: RPCClientConnection) {
         if self.connection === connection { self.connection = nil }
     }
 
     /// Releases a connection that has closed.
-    func remove(_ connection: ClientConnection) {
+    func remove(_ connection: RPCClientConnection) {
         forget(connection)
         connections.removeAll { $0 === connection }
     }

@@ -25,7 +25,7 @@ public struct RPCClient: Sendable {
     ) {
         let bytes = request.framed
         channel.run {
-            let call = ClientCall(
+            let call = RPCClientCall(
                 path: method.path, timeout: timeout, isForwarded: false, request: bytes,
                 loop: channel.loop, identity: identity)
             call.completion = { result in completion(Result { try Response(call: result.get()) }) }
@@ -106,17 +106,17 @@ public struct RPCClient: Sendable {
     }
 }
 
-/// A thread-safe handle to a ``ClientCall``.
+/// A thread-safe handle to a ``RPCClientCall``.
 private struct OpenCall: Sendable {
     let inbox: Inbox
     let outbox: Outbox
-    private let call: OnLoop<ClientCall>
+    private let call: OnLoop<RPCClientCall>
 
     /// Sends the call.
     init(_ client: RPCClient, _ path: String, request: WireParts?, isForwarded: Bool = false) {
         let loop = client.channel.loop
         let call = OnLoop(
-            ClientCall(
+            RPCClientCall(
                 path: path, timeout: client.timeout, isForwarded: isForwarded, request: request,
                 loop: loop, identity: client.identity), on: loop)
         let inbox = Inbox { count in call.run { $0.release(count) } }

@@ -1,5 +1,5 @@
 /// The volatile state of a leader, reset after every election.
-struct Leadership: Sendable {
+struct LeaderProgress: Sendable {
     /// The other members, sorted by id.
     var peers: [Peer] = []
     /// The first entry of this leader's term.

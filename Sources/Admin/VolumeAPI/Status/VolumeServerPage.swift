@@ -7,19 +7,19 @@ import Synchronization
 import Volume
 
 /// The HTML status page of a volume server: health issues, then directories and volumes.
-enum StatusPage {
+enum VolumeServerPage {
     /// The query parameter prefixes of the volume, directory and shard tables.
     static let tables = ["", "d-", "s-"]
 
     static func html(_ service: VolumeService, _ address: TableQuery) -> HTML {
         let volumes = StatusJSON.sorted(service.store.volumes)
-        let directories = DirectoryRow.rows(service, volumes)
+        let directories = DirectoryTableRow.rows(service, volumes)
         let scrub = ScrubSummary(service)
         let shards = ShardSummary(service)
         let thinSizes = service.store.thinSizes
         var page = Page(
             "weed volume server \(service.url)",
-            healthIssues: HealthIssues(service: service).all(directories, volumes)
+            healthIssues: LocalHealthIssues(service: service).all(directories, volumes)
                 + shards.issues
                 + [TierSummary(service: service).issue, scrub.issue].compactMap(\.self),
             verdict: volumes.isEmpty && shards.isEmpty
@@ -47,7 +47,7 @@ enum StatusPage {
         if shards.unconvertedCount > 0 {
             page.facts.append(("SeaweedFS shards", HTML.number(shards.unconvertedCount)))
         }
-        let phases = HealthIssues(service: service).phases
+        let phases = LocalHealthIssues(service: service).phases
         let table = Table<VolumeInfo>.volumes(
             address, limit: service.store.volumeSizeLimit, phases: phases, thinSizes: thinSizes)
         let search = table.search.lowercased()
@@ -55,7 +55,7 @@ enum StatusPage {
         page.sections = [
             Page.Section(
                 id: "directories", title: "Data directories",
-                body: Table<DirectoryRow>.directories(address)
+                body: Table<DirectoryTableRow>.directories(address)
                     .html(directories, of: directories.count)),
             Page.Section(
                 id: "volumes", title: "Volumes", body: table.html(found, of: volumes.count)),
@@ -82,7 +82,7 @@ enum StatusPage {
 }
 
 /// A row of the data directory table.
-struct DirectoryRow {
+struct DirectoryTableRow {
     let status: DirectoryStatus
     let type: String
     /// The maximum number of volumes.
@@ -93,11 +93,11 @@ struct DirectoryRow {
     /// The number of bytes that compacting the directory's volumes would free.
     var garbage: UInt64 = 0
 
-    static func rows(_ service: VolumeService, _ volumes: [VolumeInfo]) -> [DirectoryRow] {
+    static func rows(_ service: VolumeService, _ volumes: [VolumeInfo]) -> [DirectoryTableRow] {
         let places = service.configuration.store.directories
         var rows = zip(
             service.store.directoryStatuses, zip(places, service.store.maxVolumesByDirectory)
-        ).map { DirectoryRow(status: $0, type: $1.0.diskType, limit: $1.1) }
+        ).map { DirectoryTableRow(status: $0, type: $1.0.diskType, limit: $1.1) }
         for volume in volumes where Int(volume.diskID) < rows.count {
             rows[Int(volume.diskID)].volumes += 1
             if service.store.volume(volume.id)?.base == nil {
@@ -132,7 +132,7 @@ extension VolumeInfo {
     }
 }
 
-extension Table<DirectoryRow> {
+extension Table<DirectoryTableRow> {
     fileprivate static func directories(_ address: TableQuery) -> Table {
         Table(
             "directories", prefix: "d-", at: address,

@@ -22,8 +22,8 @@ package struct UnconvertedDeletion: Sendable {
 /// Serves the files of a volume from the shards that SeaweedFS wrote; its methods block.
 ///
 /// An error of the kind `.stale` means that the leader sends clients to other servers.
-package final class UnconvertedVolume: Sendable {
-    let shards: UnconvertedShards
+package final class OpenUnconvertedVolume: Sendable {
+    let shards: UnconvertedShardFiles
     private let peers: UnconvertedPeers
     private let search: UnconvertedSearch
     private let largeRecords: LargeRecordCache
@@ -32,7 +32,7 @@ package final class UnconvertedVolume: Sendable {
     private let hasLoggedDamage = Atomic(false)
 
     init(
-        _ shards: UnconvertedShards, _ largeRecords: LargeRecordCache,
+        _ shards: UnconvertedShardFiles, _ largeRecords: LargeRecordCache,
         _ environment: any UnconvertedEnvironment, logger: Logger
     ) {
         self.shards = shards

@@ -10,11 +10,11 @@ import Volume
 import WireMessages
 
 /// The health issues that a volume server finds in itself.
-struct HealthIssues {
+struct LocalHealthIssues {
     let service: VolumeService
 
     /// Returns the health issues to show on the status page.
-    func all(_ directories: [DirectoryRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
+    func all(_ directories: [DirectoryTableRow], _ volumes: [VolumeInfo]) -> [HealthIssue] {
         let reload =
             service.configuration.access.hasFailedReload
             ? [HealthIssue.failedReload(on: [service.url])] : []
@@ -36,7 +36,7 @@ struct HealthIssues {
         }
     }
 
-    private func diskIssues(_ directories: [DirectoryRow]) -> [HealthIssue] {
+    private func diskIssues(_ directories: [DirectoryTableRow]) -> [HealthIssue] {
         directories.compactMap { row in
             let path = row.status.path
             if let problem = service.directories.all.first(where: { $0.path == path })?.stall {
@@ -80,7 +80,7 @@ struct HealthIssues {
     }
 
     private func volumeIssues(
-        _ volumes: [VolumeInfo], _ directories: [DirectoryRow]
+        _ volumes: [VolumeInfo], _ directories: [DirectoryTableRow]
     ) -> [HealthIssue] {
         var healthIssues: [HealthIssue] = []
         let failed = service.store.failedVolumes.sorted { $0.key < $1.key }

@@ -8,7 +8,7 @@ import WireMessages
 /// The id changes when masters with empty state take over, and on migration from SeaweedFS. The
 /// check therefore tests whether each volume *continues* its latest backup: whether its data file
 /// still has the last backed-up bytes at the same offset.
-struct ClusterIdentity {
+struct SameClusterCheck {
     private enum Evidence { case continues, differs, unknown }
 
     let source: any BackupSource

@@ -3,7 +3,7 @@ import Sockets
 import WireMessages
 
 /// The client side of a gRPC call, including its wait for a connection; confined to one event loop.
-final class ClientCall {
+final class RPCClientCall {
     let path: String
     /// The identity of the server that the call is meant for; see `PeerAddress.identity`.
     let identity: String?
@@ -50,7 +50,7 @@ final class ClientCall {
     }
 
     /// Sends the call on a connection that is open.
-    func begin(on connection: ClientConnection) {
+    func begin(on connection: RPCClientConnection) {
         guard !isOver else { return }
         var head: HeaderList = [
             ":method": "POST", ":scheme": connection.connection.isEncrypted ? "https" : "http",
@@ -131,7 +131,7 @@ final class ClientCall {
     }
 }
 
-/// The HTTP/2 stream of a ``ClientCall``.
+/// The HTTP/2 stream of a ``RPCClientCall``.
 final class ClientStream: HTTP2Stream {
     /// The error for a call that the server did not process, which is safe to retry.
     static let refused = RPCError(
@@ -140,8 +140,8 @@ final class ClientStream: HTTP2Stream {
     private static let acceptedHeader = "\(IdentityHeader.accepted)"
     private static let refusedHeader = "\(IdentityHeader.refused)"
 
-    private var call: ClientCall?
-    private weak var connection: ClientConnection?
+    private var call: RPCClientCall?
+    private weak var connection: RPCClientConnection?
     private var httpStatus = ""
     private var status: Int?
     private var message = ""
@@ -151,7 +151,7 @@ final class ClientStream: HTTP2Stream {
     /// The connection's count of reads when the call began.
     private let readsAtStart: UInt64
 
-    init(id: Int32, connection: ClientConnection, call: ClientCall, awaitsIdentity: Bool) {
+    init(id: Int32, connection: RPCClientConnection, call: RPCClientCall, awaitsIdentity: Bool) {
         self.awaitsIdentity = awaitsIdentity
         readsAtStart = connection.reads
         self.call = call

@@ -3,7 +3,7 @@ import Model
 import Sockets
 
 /// A gRPC connection to another server, confined to its event loop.
-final class ClientConnection: HTTP2Connection {
+final class RPCClientConnection: HTTP2Connection {
     /// The value of the `:authority` header.
     let authority: String
     let peer: DialedPeer

@@ -6,7 +6,7 @@ import ReplicaControl
 import Synchronization
 
 /// This server's files of one volume that SeaweedFS has erasure-coded; methods that throw block.
-final class UnconvertedShards: Sendable {
+final class UnconvertedShardFiles: Sendable {
     /// The conversion for which the shards are frozen, and the nonce that a removal must name.
     typealias Freeze = (encoding: EncodingID, nonce: UInt64)
 

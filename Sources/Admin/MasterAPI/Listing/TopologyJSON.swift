@@ -4,7 +4,7 @@ import Model
 import ReplicaControl
 
 /// Writes the `Topology` field of `/dir/status`.
-struct DirectoryStatus {
+struct TopologyJSON {
     let topology: Topology
     let stream: JSONStream
 
@@ -46,7 +46,7 @@ struct DirectoryStatus {
         json.field("Volumes", ids.count)
         json.field("EcShards", server.shards.count + server.unconvertedShards.count)
         json.field("Max", server.slots.max)
-        json.field("VolumeIds", DirectoryStatus.ranges(ids))
+        json.field("VolumeIds", TopologyJSON.ranges(ids))
         guard !server.condition.problems.isEmpty else { return }
         json.object("Problems") {
             for (directory, problem) in server.condition.problems.texts.sorted(by: <) {

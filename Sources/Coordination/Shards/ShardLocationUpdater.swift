@@ -52,7 +52,7 @@ final class KnownLocations: Sendable {
 }
 
 /// Keeps the locations of all bases in use up to date, so that reads go on without the masters.
-final class ShardLocator: Sendable {
+final class ShardLocationUpdater: Sendable {
     /// The number of encodings that one ``refresh(_:unless:)`` looks at.
     private static let visitLimit = 128
 
