@@ -316,8 +316,9 @@ let package = Package(
             "WeedTests",
             [
                 "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
-                "CommandSupport", "Flags", "Log", "Model", "Platform", "Program", "RPC", "Raft",
-                "S3", "Security", "Sockets", "StorageCommands", "TestSupport", "Volume",
+                "CommandSupport", "Flags", "HTTPServer", "Log", "Model", "Pages", "Platform",
+                "Program", "RPC", "Raft", "S3", "Security", "Sockets", "StorageCommands",
+                "TestSupport", "Volume",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],
