@@ -49,8 +49,12 @@ struct VolumeRoutes: RequestHandler {
     }
 
     private func write(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
-        let (isGranted, limits) = service.access(.write, request, exchange, isUpload: true)
-        guard isGranted else { return }
+        let limits: UploadLimits?
+        switch service.checkAccess(.write, request, exchange, isUpload: true) {
+        case .granted(let granted): limits = granted
+        case .tolerated: limits = nil
+        case .refused: return
+        }
         if limits != nil, let excess = LimitedUpload.excess(of: request) {
             return service.respond(
                 exchange, to: request, 401, error: "the token does not allow \(excess)")

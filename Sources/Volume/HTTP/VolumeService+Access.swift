@@ -4,7 +4,7 @@ import Log
 import Model
 import Sockets
 
-/// How a volume server applies the access policy to HTTP requests.
+/// How a volume server carries out the decisions of ``AccessRequest``.
 extension VolumeService {
     package var policy: AccessPolicy { configuration.access.policy }
 
@@ -16,52 +16,35 @@ extension VolumeService {
         fileID: String? = nil
     ) -> Bool {
         if permission == .read, !configuration.access.guardsReads { return true }
-        return access(permission, request, exchange, fileID: fileID, isUpload: false).isGranted
+        let decision = checkAccess(permission, request, exchange, fileID: fileID, isUpload: false)
+        if case .refused = decision { return false }
+        return true
     }
 
-    /// Like ``authorize(_:_:_:fileID:)``; only an upload can be granted with limits.
-    func access(
+    /// Decides a request, reports an invalid token, and responds with 401 to a refused request.
+    func checkAccess(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,
-        fileID: String? = nil,
-        isUpload: Bool
-    ) -> (isGranted: Bool, limits: UploadLimits?) {
+        fileID: String? = nil, isUpload: Bool
+    ) -> AccessDecision {
         let caller = Caller(exchange)
+        // Most servers have no keys, and this test spares their writes a copy of the policy.
         if permission == .write, configuration.access.admitsWithoutToken(caller) {
-            return (true, nil)
+            return .granted(nil)
         }
         let policy = policy
-        let isOutside = !policy.grants(permission, to: caller)
-        guard !isOutside || isUpload && policy.takesPublicUploads else {
-            return (refuse(caller, policy, request, exchange), nil)
-        }
-        guard permission == .read || permission == .write else { return (true, nil) }
-        let keys = permission == .read ? policy.readTokens : policy.writeTokens
-        guard keys.hasKey else { return (!isOutside, nil) }
-        do throws(TokenError) {
-            let (bearer, limits) = try keys.verify(
-                request.token, forUploadOf: fileID ?? request.path)
-            if let limits {
-                guard isUpload else { throw .uploadOnly }
-                return (true, limits)
-            }
-            guard
-                isOutside
-                    || permission == .write && bearer == .client
-                        && request.exceedsOneFile(hasReadKey: policy.readTokens.hasKey)
-                        && !policy.admits(caller)
-            else { return (true, nil) }
-            return (refuse(caller, policy, request, exchange), nil)
-        } catch {
-            counters.count(counters.invalidTokens)
-            if invalidTokenCallers.record(caller) {
-                logger.warning(
-                    "request without a valid token \(keys.isRequired ? "refused" : "served")",
-                    metadata: ["remote": caller.address, "reason": "\(error)"])
-            }
-            guard keys.isRequired || isOutside else { return (true, nil) }
+        let decision = AccessRequest(
+            request: request, caller: caller, permission: permission, fileID: fileID,
+            isUpload: isUpload
+        ).decide(under: policy)
+        switch decision {
+        case .granted: break
+        case .tolerated(let error): report(error, from: caller, outcome: "served")
+        case .refused(.invalidToken(let error)):
+            report(error, from: caller, outcome: "refused")
             respond(exchange, to: request, 401, error: "wrong jwt: \(error)")
-            return (false, nil)
+        case .refused(.untrustedCaller): refuse(caller, policy, request, exchange)
         }
+        return decision
     }
 
     /// Returns whether a read asks for a deleted file, which only writers may do on this server.
@@ -72,17 +55,23 @@ extension VolumeService {
 
     /// Returns whether the caller is admitted, or holds a write token for the request's file.
     func mayWrite(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
-        let caller = Caller(exchange)
-        let policy = policy
-        if policy.admits(caller) { return true }
-        return policy.grants(.write, to: caller) && policy.writeTokens.hasKey
-            && (try? policy.writeTokens.verify(request.token, for: request.path)) != nil
+        AccessRequest(request: request, caller: Caller(exchange), permission: .write)
+            .isFromWriter(under: policy)
     }
 
-    /// Responds with 401 and returns `false`.
+    /// Counts an invalid token, and logs it unless the caller was logged recently.
+    private func report(_ error: TokenError, from caller: Caller, outcome: String) {
+        counters.count(counters.invalidTokens)
+        guard invalidTokenCallers.record(caller) else { return }
+        logger.warning(
+            "request without a valid token \(outcome)",
+            metadata: ["remote": caller.address, "reason": "\(error)"])
+    }
+
+    /// Responds with 401, and says how to admit the caller.
     private func refuse(
         _ caller: Caller, _ policy: AccessPolicy, _ request: HTTPRequest, _ exchange: Exchange
-    ) -> Bool {
+    ) {
         var refusal = policy.refusal(of: caller, on: "volume server")
         if request.hasHeader("origin"), request.token != nil {
             refusal +=
@@ -95,7 +84,6 @@ extension VolumeService {
         } else {
             respond(exchange, to: request, 401, error: refusal)
         }
-        return false
     }
 }
 
@@ -113,31 +101,5 @@ extension Caller {
     fileprivate init(_ exchange: Exchange) {
         self.init(
             exchange.remoteAddress, ip: exchange.remoteIP, hasCertificate: exchange.isPeerVerified)
-    }
-}
-
-extension HTTPRequest {
-    /// Returns whether a write needs more trust than a client's token for one file gives.
-    ///
-    /// A chunk manifest (`cm=true`) does if reads require tokens (`hasReadKey`). Servers fetch the
-    /// files that it lists with their own tokens, so the client could use it to read any file.
-    ///
-    /// A replication request (``MemberMessage``) always does. It can carry a manifest too, and it
-    /// changes only one replica, so the client could make the replicas diverge.
-    fileprivate func exceedsOneFile(hasReadKey: Bool) -> Bool {
-        hasHeader(MemberMessage.epochHeader)
-            || hasReadKey && hasQuery && UploadHead.isTrue(query["cm"])
-    }
-
-    /// The request's token, from `?jwt=`, else `Authorization: Bearer`, else the HTTP cookie `AT`.
-    fileprivate var token: String? {
-        if hasQuery, let token = query["jwt"], !token.isEmpty { return token }
-        if let value = header("authorization") {
-            let parts = value.split(separator: " ", maxSplits: 1)
-            if parts.count == 2, parts[0].lowercased() == "bearer" {
-                return parts[1].utf8.trimmedText
-            }
-        }
-        return cookie("AT")
     }
 }
