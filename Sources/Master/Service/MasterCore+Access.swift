@@ -16,26 +16,25 @@ extension MasterCore {
     /// Returns the error for an unauthorized gRPC call, or `nil` if the call may proceed.
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
         let policy = policy
-        if policy.grants(permission, to: caller, isMaster: { masters.isMemberHost(caller.address) })
-        {
-            return nil
+        let decision = decide(permission, for: caller, under: policy)
+        if case .unlisted(let isRefused) = decision {
+            unlistedCallers.record(caller, policy, isRefused: isRefused, logger: logger)
         }
-        func refused(_ code: RPCError.Code) -> RPCError {
-            RPCError(code: code, message: policy.refusal(of: caller, on: "master"))
-        }
-        guard permission.needsEnforcement else { return refused(.permissionDenied) }
-        // Whether the policy is enforced by default depends on the cluster id, which is unknown
-        // until this master has joined a cluster.
-        guard let isEnforced = isEnforced(policy) else { return refused(.unavailable) }
-        unlistedCallers.record(caller, policy, isRefused: isEnforced, logger: logger)
-        return isEnforced ? refused(.permissionDenied) : nil
+        if decision.isServed { return nil }
+        return RPCError(
+            code: decision == .undecided ? .unavailable : .permissionDenied,
+            message: policy.refusal(of: caller, on: "master"))
     }
 
     /// Returns whether a volume server would be allowed to join, without reporting a refusal.
-    func mayJoin(_ caller: Caller) -> Bool {
-        let policy = policy
-        return policy.grants(.join, to: caller) { masters.isMemberHost(caller.address) }
-            || isEnforced(policy) == false
+    func mayJoin(_ caller: Caller) -> Bool { decide(.join, for: caller, under: policy).isServed }
+
+    private func decide(
+        _ permission: Permission, for caller: Caller, under policy: AccessPolicy
+    ) -> CallDecision {
+        CallDecision(
+            permission, for: caller, under: policy,
+            isMaster: { masters.isMemberHost(caller.address) }, isEnforced: { isEnforced(policy) })
     }
 
     /// Returns whether unauthorized calls to join, assign or lock are refused.
