@@ -59,14 +59,12 @@ let package = Package(
         cold(
             "Commands/Program",
             [
-                "Access", "AdminClient", "Allocation", "Backup", "Bytes", "CRuntime",
-                "ClusterClient",
-                "ClusterCommands", "CommandSupport", "Flags", "HTTPClient", "HTTPServer", "Images",
-                "LMDB", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
-                "Needles",
-                "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
-                "S3", "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
-                "WireMessages",
+                "Access", "AdminClient", "AdminDocuments", "Allocation", "Backup", "Bytes",
+                "CRuntime", "ClusterClient", "ClusterCommands", "CommandSupport", "Flags",
+                "HTTPClient", "HTTPServer", "Images", "LMDB", "Log", "Master", "MasterAPI",
+                "MasterClient", "Metrics", "Mirror", "Model", "Needles", "PeerCalls", "Platform",
+                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "S3", "Security", "Sockets",
+                "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy", "WireMessages",
             ]),
         library(
             "Commands/StorageCommands",
@@ -78,21 +76,24 @@ let package = Package(
         cold(
             "Commands/ClusterCommands",
             [
-                "AdminClient", "ClusterClient", "CommandSupport", "Flags", "HTTPClient", "Log",
-                "Model", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Sockets",
-                "WireMessages",
+                "AdminClient", "AdminDocuments", "ClusterClient", "CommandSupport", "Flags",
+                "HTTPClient", "Log", "Model", "PeerCalls", "Platform", "RPC", "ReplicaControl",
+                "Sockets", "WireMessages",
             ]),
         cold(
             "Commands/CommandSupport",
-            ["AdminClient", "ClusterClient", "Flags", "Log", "Model", "Platform", "ReplicaControl"]),
+            [
+                "AdminClient", "AdminDocuments", "ClusterClient", "Flags", "Log", "Model",
+                "Platform", "ReplicaControl",
+            ]),
 
         // MARK: Administration
         library(
             "Admin/MasterAPI",
             [
-                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Log", "Master", "Metrics", "Model", "Pages", "PeerCalls", "Platform",
-                "RPC", "Raft", "ReplicaControl", "Sockets",
+                "Access", "AdminDocuments", "Allocation", "Bytes", "Cluster", "ClusterClient",
+                "HTTPClient", "HTTPServer", "Log", "Master", "Metrics", "Model", "Pages",
+                "PeerCalls", "Platform", "RPC", "Raft", "ReplicaControl", "Sockets",
             ]),
         library(
             "Admin/VolumeAPI",
@@ -121,14 +122,15 @@ let package = Package(
         library(
             "Commands/Backup",
             [
-                "AdminClient", "Bytes", "ClusterClient", "Log", "Metrics", "Model", "Needles",
-                "PeerCalls", "Platform", "RPC", "ReplicaControl", "VolumeCopy", "WireMessages",
+                "AdminClient", "AdminDocuments", "Bytes", "ClusterClient", "Log", "Metrics",
+                "Model", "Needles", "PeerCalls", "Platform", "RPC", "ReplicaControl", "VolumeCopy",
+                "WireMessages",
             ]),
         cold(
             "Clients/AdminClient",
             [
-                "Allocation", "ClusterClient", "HTTPClient", "Model", "PeerCalls", "Platform",
-                "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "AdminDocuments", "Allocation", "ClusterClient", "HTTPClient", "Model", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Clients/VolumeCopy",
@@ -179,6 +181,7 @@ let package = Package(
             "Network/HTTPServer", ["Bytes", "Log", "Metrics", "Model", "Platform", "Sockets"]),
         library("Network/Access", ["Digests", "Platform", "Sockets"]),
         confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
+        cold("Protocol/AdminDocuments", ["Model", "ReplicaControl"]),
         library("Protocol/ReplicaControl", ["Model"]),
         .target(
             name: "WireMessages", path: "Sources/Protocol/WireMessages", exclude: ["Protos"],
@@ -221,11 +224,13 @@ let package = Package(
 
         // MARK: Tests
         tests("AccessTests", ["Access", "Digests", "Sockets"]),
+        tests("AdminDocumentsTests", ["AdminDocuments", "Model", "ReplicaControl"]),
         tests(
             "BackupTests",
             [
-                "AdminClient", "Backup", "Bytes", "ClusterClient", "Log", "Model", "Needles",
-                "Platform", "ReplicaControl", "TestSupport", "VolumeCopy", "WireMessages",
+                "AdminClient", "AdminDocuments", "Backup", "Bytes", "ClusterClient", "Log", "Model",
+                "Needles", "Platform", "ReplicaControl", "TestSupport", "VolumeCopy",
+                "WireMessages",
             ]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         .testTarget(
@@ -274,9 +279,9 @@ let package = Package(
         tests(
             "ProcessTests",
             [
-                "Bytes", "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Log", "Model",
-                "PeerCalls", "Platform", "Program", "RPC", "ReplicaControl", "Security", "Sockets",
-                "TestSupport", "WireMessages",
+                "AdminDocuments", "Bytes", "ClusterCommands", "CommandSupport", "Flags",
+                "HTTPServer", "Log", "Model", "PeerCalls", "Platform", "Program", "RPC",
+                "ReplicaControl", "Security", "Sockets", "TestSupport", "WireMessages",
             ]),
         tests(
             "RPCTests",
@@ -315,10 +320,10 @@ let package = Package(
         tests(
             "WeedTests",
             [
-                "Access", "AdminClient", "Bytes", "ClusterClient", "ClusterCommands",
-                "CommandSupport", "Flags", "HTTPServer", "Log", "Model", "Pages", "Platform",
-                "Program", "RPC", "Raft", "S3", "Security", "Sockets", "StorageCommands",
-                "TestSupport", "Volume",
+                "Access", "AdminClient", "AdminDocuments", "Bytes", "ClusterClient",
+                "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Log", "Model", "Pages",
+                "Platform", "Program", "RPC", "Raft", "S3", "Security", "Sockets",
+                "StorageCommands", "TestSupport", "Volume",
             ]),
         .testTarget(
             name: "WireMessagesTests", dependencies: ["TestSupport", "WireMessages"],

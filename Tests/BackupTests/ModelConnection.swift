@@ -1,3 +1,4 @@
+import AdminDocuments
 import FoundationEssentials
 import Log
 import Model

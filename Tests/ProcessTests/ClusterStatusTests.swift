@@ -1,3 +1,4 @@
+import AdminDocuments
 import Foundation
 import Testing
 

@@ -41,6 +41,12 @@ def cases(enum: str) -> dict[str, str]:
     return {name: value or name for name, value in re.findall(r'(\w+)(?: = "(.*?)")?', lines)}
 
 
+def stored_properties(code: str) -> set[str]:
+    """The names of the stored properties, which are the keys of a `Codable` type."""
+    lines = re.findall(r"(?m)^ *package (?:var|let) ([\w, ]+)(?:: | = )[^{\n]*$", code)
+    return {name for line in lines for name in line.split(", ")}
+
+
 def permissions(enum: str) -> dict[str, str]:
     """The permission of each case in the body of a route enum."""
     arms = re.findall(r"case ([^:]+):\s+\.(\w+)", body(enum, "var permission"))
@@ -72,14 +78,15 @@ class Description(unittest.TestCase):
         self.assertEqual(described("volume"), others | {(path, permissions(enum)[name]) for name, path in cases(enum).items()})
 
     def test_query_parameters(self) -> None:
-        code = source("Master", "Volume", "Admin", "Support/Images", "Support/Pages")
+        code = source("Master", "Volume", "Admin", "Protocol/AdminDocuments", "Support/Images", "Support/Pages")
         for server, module, pattern in [
-            ("master", "Master", r'\b(?:(?:parameters|query|self)(?:\[|\.all\()|number\(|parameters, )"(\w+)"'),
+            ("master", "Master", r'\b(?:(?:parameters|query|self)(?:\[|\.all\()|(?:number|flag|text)\(|parameters, )"(\w+)"'),
             ("volume", "Volume", r'\b(?:query\??(?:\[|\.all\()|first\()"(\w+)"'),
         ]:
             parameters = [resolve(one) for *_, operation in operations(DOCUMENT, server) for one in operation.get("parameters", [])]
             names = {one["name"] for one in parameters if one["in"] == "query"}
-            used = set(re.findall(pattern, source(module, f"Admin/{module}API")))
+            shared = ["Protocol/AdminDocuments"] if server == "master" else []
+            used = set(re.findall(pattern, source(module, f"Admin/{module}API", *shared)))
             self.assertIn("ttl", used)
             if server == "master":
                 used |= set(cases(body(source("Support/Model"), "struct CollectionRule", "enum Field")))
@@ -92,9 +99,15 @@ class Description(unittest.TestCase):
         names = {field for name in schemas.keys() - requests for field in schemas[name].get("properties", {})}
         pattern = r'\.(?:field|key|object|array|list)\(\s*"(\w+)"'
         written = set(re.findall(pattern, source("Master", "Volume", "Admin", "Protocol/ReplicaControl")))
+        declared = stored_properties(source("Protocol/AdminDocuments/Responses")) - {"summary"}
+        for module, *declarations in [("Health", "struct CopyCount"), ("Health", "struct Losses"), ("Admin", "struct Collection"),
+                                      ("Admin", "struct ReplacedPattern")]:
+            declared |= stored_properties(body(source(f"Protocol/ReplicaControl/{module}"), *declarations))
         self.assertIn("fid", written)
-        self.assertEqual(written - names, set())
-        self.assertEqual(names - set(re.findall(r'"(\w+)"', source("."))), set())
+        self.assertIn("safeToRemove", declared)
+        self.assertEqual((written | declared) - names, set())
+        # `Protection` has `withChanges` as a coding key.
+        self.assertEqual(names - declared - {"withChanges"} - set(re.findall(r'"(\w+)"', source("."))), set())
 
     def test_enum_values(self) -> None:
         code = source("Protocol/ReplicaControl", "Coordination/Cluster")

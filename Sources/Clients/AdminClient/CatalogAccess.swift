@@ -1,3 +1,4 @@
+import AdminDocuments
 package import ClusterClient
 import Model
 import ReplicaControl
@@ -9,23 +10,6 @@ package enum CatalogAccess: Sendable, Equatable {
     case absent
     /// The leader has a catalog, but runs with `-disableHttp`.
     case disabled
-}
-
-/// The fields of the health report (`/cluster/report`) about unavailable and diverged volumes.
-struct HealthSummary: Decodable, Sendable {
-    struct Issue: Decodable { var effect, title: String? }
-
-    struct Mirror: Decodable {
-        var role: String
-        var isBehind: Bool?
-    }
-
-    var mirror: Mirror?
-    var isLeader: Bool
-    var troubles: [Issue]
-    /// Whether the catalog is enabled, or `nil` if the leader runs release 0.1.
-    var catalog: Bool?
-    var volumesUnavailable, volumesDiverged, volumesEncoded, volumesTiered: Int?
 }
 
 extension ClusterClient {
@@ -64,7 +48,7 @@ extension AdminSession {
     /// Probes the leader for a catalog, and throws if the request is refused or fails.
     package func catalogAccess() async throws(ClientFailure) -> CatalogAccess {
         if try await client.servesJobs() { return .available }
-        return try await healthSummary()?.catalog == nil ? .absent : .disabled
+        return try await clusterReport()?.catalog == nil ? .absent : .disabled
     }
 
     /// Returns whether the leader runs jobs; SeaweedFS and release 0.1 do not.
@@ -102,8 +86,8 @@ extension AdminSession {
 
     /// Returns why this site of a mirror may lack changes that the other one has, or `nil` if it does not.
     package func mirrorShortfall() async throws(ClientFailure) -> String? {
-        guard let mirror = try await healthSummary()?.mirror else { return nil }
-        switch SiteState.Role(rawValue: mirror.role) {
+        guard let mirror = try await clusterReport()?.mirror else { return nil }
+        switch mirror.role.name {
         case .standby where mirror.isBehind == true:
             return
                 "this standby is behind, and lacks the primary's latest changes: see `weed mirror status`"
@@ -115,20 +99,20 @@ extension AdminSession {
 
     /// Returns the titles of the health issues that make requests fail, or put files at risk.
     package func seriousTroubles() async throws(ClientFailure) -> [String] {
-        let troubles = try await healthSummary()?.troubles ?? []
+        let troubles = try await clusterReport()?.troubles ?? []
         return troubles.filter { ["unreadable", "atRisk", "unwritable"].contains($0.effect) }
-            .compactMap(\.title)
+            .map(\.title)
     }
 
     /// Fetches the leader's health report, or returns `nil` for SeaweedFS.
-    func healthSummary() async throws(ClientFailure) -> HealthSummary? {
+    func clusterReport() async throws(ClientFailure) -> ClusterReport? {
         // Only the leader knows the volumes, and followers of earlier releases do not forward this.
-        let summary = try await client.withLeader(leader) { leader async throws(ClientFailure) in
-            try await client.asking(only: leader).find(HealthSummary.self, at: "/cluster/report")
+        let report = try await client.withLeader(leader) { leader async throws(ClientFailure) in
+            try await client.asking(only: leader).find(ClusterReport.self, at: "/cluster/report")
         }
-        guard summary?.isLeader != false else {
+        guard report?.isLeader != false else {
             throw ClientFailure("\(leader.http) is no longer the leader: try again")
         }
-        return summary
+        return report
     }
 }

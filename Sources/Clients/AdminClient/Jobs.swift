@@ -1,77 +1,11 @@
+package import AdminDocuments
 package import ClusterClient
 package import Model
-package import ReplicaControl
+import ReplicaControl
 
-/// A job of the leader, as `/vol/jobs` lists it.
-package struct ListedJob: Sendable, Decodable {
-    package struct One: Sendable, Decodable { package var job: ListedJob }
-    package struct All: Sendable, Decodable { package var jobs: [ListedJob] }
-
-    package var id: Int
-    package var kind: Reported<JobKind>
-    package var volume: VolumeID
-    package var state: Reported<JobState>
-    package var bytes, copied, asked: UInt64
-    package var step, source, target, error, remark: String?
-    /// The disk types of a move if they differ, or else its directories within one server.
-    package var sourceDisk, targetDisk: String?
-    /// The category of `error`.
-    var cause: Reported<CauseName>?
-    /// The leader's value for ``isQueued``; a leader of release 0.2 does not send it.
-    var queued: Bool?
-    /// Whether a client asked for the job, as opposed to the leader starting it by itself.
-    var requested: Bool?
-    /// When the job began to run, in Unix seconds.
-    package var begun: UInt64?
-    /// The shards that failed a verification.
-    package var damagedShards: [PlacedShard]?
-    /// The number of files that a forced job has given up.
-    package var lostFiles: UInt64?
-    /// How far the current step is, and its estimated time to the end.
-    package var stepPercent, stepSecondsLeft: UInt64?
-    var stepNumber: Int?
-    /// Whether a copy has arrived, and is being checked.
-    var checking: Bool?
-
-    /// The current step, with its progress and the time left if the step reports them.
-    package var progress: String? {
-        guard let step else { return nil }
-        guard let stepPercent else {
-            return step == "copy" ? "\(Quantity.size(copied)) of \(Quantity.size(bytes))" : step
-        }
-        // Steps of the same name follow each other, one for each replica.
-        let text =
-            "step \(stepNumber ?? 1): \(checking == true ? "check the copy" : step), \(stepPercent) %"
-        guard let seconds = stepSecondsLeft else { return text }
-        return "\(text), \(Quantity.time(Int64(clamping: seconds))) left in this step"
-    }
-
-    package var isRefused: Bool { cause.map { $0 == .refused } ?? false }
-
-    /// Returns whether `other` is the same job.
-    ///
-    /// Comparing ids is not enough, because a new leader reuses job ids. Its first job often
-    /// cleans up after the interrupted one, on the same volume and within the same second.
-    package func isSame(as other: ListedJob) -> Bool {
-        (id, volume, asked, requested) == (other.id, other.volume, other.asked, other.requested)
-    }
-
+extension ListedJob {
     /// Whether a waiting job is only queued behind other jobs, and not blocked by a problem.
-    var isQueued: Bool {
-        queued ?? error.map(LegacyError.isQueuedJob) ?? true
-    }
-}
-
-/// The job that the leader would run for a request.
-package struct JobPlan: Sendable, Decodable {
-    package var bytes: UInt64
-    /// The names of the steps; empty if there is nothing to do.
-    package var steps: [String]
-    package var remark, ratio, replication, source, target: String?
-    /// The shards that would be written.
-    package var shards: [PlacedShard]?
-    /// The space that the volume takes now and after an encode.
-    package var diskBytesBefore, diskBytesAfter: UInt64?
+    fileprivate var isQueued: Bool { queued ?? error.map(LegacyError.isQueuedJob) ?? true }
 }
 
 /// The error of a job that was refused, failed or was stopped.
@@ -119,11 +53,12 @@ extension AdminSession {
     }
 
     /// Asks the leader to plan an erasure coding job without running it.
-    package func plan(_ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [])
-        async throws(JobFailure) -> JobPlan
+    package func plan(_ request: OperatorRequest, _ id: VolumeID) async throws(JobFailure)
+        -> JobPlan
     {
-        struct Reply: Decodable { var plan: JobPlan }
-        return try await submit(kind, id, parameters + [("dryRun", "true")], as: Reply.self).plan
+        try await submit(request.query(for: id) + [("dryRun", "true")]) {
+            $0.decoded(JobPlan.One.self)?.plan
+        }
     }
 
     /// Submits a job and waits for it to end, resubmitting it if the leader changes.
@@ -133,11 +68,13 @@ extension AdminSession {
     /// - Returns: The finished job, or `nil` if it finished under a previous leader.
     @discardableResult
     package func perform(
-        _ kind: String, _ id: VolumeID, _ parameters: [(String, String)] = [],
+        _ request: OperatorRequest, _ id: VolumeID,
         isDone: (CatalogVolume?) -> Bool = { _ in false }
     ) async throws(JobFailure) -> ListedJob? {
         while true {
-            let job = try await submit(kind, id, parameters, as: ListedJob.One.self).job
+            let job = try await submit(request.query(for: id)) {
+                $0.decoded(ListedJob.One.self)?.job
+            }
             let ended: ListedJob?
             do throws(ClientFailure) {
                 ended = try await follow(job)
@@ -155,20 +92,18 @@ extension AdminSession {
 
     private struct Refusal: Decodable { var cause: Reported<CauseName> }
 
-    private func submit<Reply: Decodable>(
-        _ kind: String, _ id: VolumeID, _ parameters: [(String, String)], as type: Reply.Type
+    /// Sends a query to `/vol/job`, and throws the leader's error if `read` finds no reply.
+    private func submit<Reply>(
+        _ query: [(String, String)], read: (ClusterClient.Response) -> Reply?
     ) async throws(JobFailure) -> Reply {
         let response: ClusterClient.Response
         do throws(ClientFailure) {
-            response = try await client.send(
-                "POST", "/vol/job", [("kind", kind), ("volumeId", "\(id)")] + parameters,
-                retriesUnreachable: true
-            )
-            .response
+            response = try await client.send("POST", "/vol/job", query, retriesUnreachable: true)
+                .response
         } catch {
             throw JobFailure(error.description)
         }
-        guard let reply = response.decoded(type) else {
+        guard let reply = read(response) else {
             throw JobFailure(
                 [401, 403].contains(response.status) ? response.failure : response.errorMessage,
                 isRefusal: response.decoded(Refusal.self).map { $0.cause == .refused } ?? false)

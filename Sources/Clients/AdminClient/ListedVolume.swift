@@ -1,3 +1,4 @@
+package import AdminDocuments
 package import ClusterClient
 package import Model
 import PeerCalls

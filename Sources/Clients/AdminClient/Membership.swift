@@ -1,3 +1,4 @@
+package import AdminDocuments
 package import ClusterClient
 package import Model
 import ReplicaControl
@@ -18,7 +19,7 @@ extension AdminSession {
         -> ListedJob?
     {
         do throws(JobFailure) {
-            return try await perform("accept", id, node.map { [("node", $0.http)] } ?? []) {
+            return try await perform(.accept(node: node?.http), id) {
                 $0.map { !$0.lacksMembers && !$0.members.isEmpty } ?? false
             }
         } catch {

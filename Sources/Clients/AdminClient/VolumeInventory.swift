@@ -1,3 +1,4 @@
+import AdminDocuments
 package import ClusterClient
 package import Model
 import ReplicaControl
@@ -53,12 +54,12 @@ extension AdminSession {
         if access == .available, isExhaustive { try await awaitWarmUp() }
         // Read the health report before and after listing, to notice servers that come or go.
         let asksReport = access == .disabled || access == .absent && isExhaustive
-        let earlier = asksReport ? try await healthSummary() : nil
+        let earlier = asksReport ? try await clusterReport() : nil
         var inventory = try await connectedVolumes(collection: collection, ids)
         inventory.unserved = await unserved(
             beside: inventory, collection: collection, Set(ids), asksAll: access == .absent)
         guard access == .available else {
-            if let earlier, let later = try await healthSummary() {
+            if let earlier, let later = try await clusterReport() {
                 inventory.addGaps(from: [earlier, later], namesVolumes: !ids.isEmpty)
             }
             return inventory
@@ -164,15 +165,10 @@ extension AdminSession {
                 + inventory.unserved.filter { $0.place == node.http })
     }
 
-    /// The fields of `/vol/replicas` that concern the whole cluster.
-    private struct CatalogSummary: Decodable {
-        var isWarmingUp: Bool
-        var absentSeaweedFSVolumes: [VolumeID]?
-    }
-
-    private func catalogSummary() async throws(ClientFailure) -> CatalogSummary {
+    private func catalogSummary() async throws(ClientFailure) -> CatalogPage.Summary {
         try await client.ask(
-            CatalogSummary.self, "GET", "/vol/replicas", [("limit", "1")], retriesUnreachable: true)
+            CatalogPage.Summary.self, "GET", "/vol/replicas", [("limit", "1")],
+            retriesUnreachable: true)
     }
 
     /// Waits until a new leader has heard from its volume servers, or has given up on them.
@@ -192,7 +188,7 @@ extension VolumeInventory {
     ///
     /// This is the fallback for when the catalog cannot be read. `namesVolumes` means that the
     /// caller asked for specific ids, and suppresses ``undescribed``.
-    fileprivate mutating func addGaps(from reports: [HealthSummary], namesVolumes: Bool) {
+    fileprivate mutating func addGaps(from reports: [ClusterReport], namesVolumes: Bool) {
         let advice = "see `weed cluster status`"
         let unavailable = reports.compactMap(\.volumesUnavailable).max()
         if let unavailable, unavailable > 0 {

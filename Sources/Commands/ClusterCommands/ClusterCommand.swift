@@ -1,3 +1,4 @@
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags

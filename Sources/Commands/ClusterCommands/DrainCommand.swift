@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -140,7 +141,7 @@ struct DrainCommand: Previewable {
                 let path =
                     place.directory.isEmpty
                     ? nil : replicas.first?.directory ?? shards.first?.directory
-                let query: KeyValuePairs<String, String?> = ["node": place.node, "directory": path]
+                let request = PlanRequest.drain(volume.volume, node: place.node, directory: path)
                 if !shards.isEmpty {
                     await preview.ask(volume: volume.volume) {
                         let size = Quantity.size(shards.reduce(0) { $0 + $1.size })
@@ -150,8 +151,7 @@ struct DrainCommand: Previewable {
                         guard !replicas.contains(where: { $0.role == .member }) else {
                             return line + ", if other servers or disks can take more"
                         }
-                        return try await cluster.planned("drain", volume.volume, query) { _ in line
-                        }
+                        return try await cluster.planned(request) { _ in line }
                     }
                 }
                 for replica in replicas {
@@ -159,8 +159,7 @@ struct DrainCommand: Previewable {
                         let name = replica.node + (path.map { ":\($0)" } ?? "")
                         let line = "would be moved off \(name) (\(Quantity.size(replica.diskSize)))"
                         guard replica.role == .member else { return line }
-                        return try await cluster.planned("drain", volume.volume, query) { _ in line
-                        }
+                        return try await cluster.planned(request) { _ in line }
                     }
                 }
             }

@@ -1,4 +1,5 @@
 package import AdminClient
+import AdminDocuments
 package import ClusterClient
 package import CommandSupport
 import Model
@@ -21,15 +22,11 @@ extension AdminSession {
     /// Throws the leader's refusal. An older leader gives no plan, and the line then says so.
     @discardableResult
     func planned(
-        _ kind: String, _ id: VolumeID?, _ parameters: KeyValuePairs<String, String?> = [:],
-        _ describe: (JobPlan?) -> String = { _ in "" }
+        _ request: PlanRequest, _ describe: (JobPlan?) -> String = { _ in "" }
     ) async throws(CommandFailure) -> String {
-        struct Reply: Decodable { var plan: JobPlan? }
-        let all = [("kind", kind), ("volumeId", id?.description)] + parameters.map { ($0, $1) }
-        let given = all.compactMap { name, value in value.map { (name, $0) } }
         guard
             let reply = try await client.find(
-                Reply.self, at: "/vol/plan", given, namesMaster: false)
+                JobPlan.One.self, at: "/vol/plan", request.query, namesMaster: false)
         else {
             return describe(nil) + "; this leader cannot check placement or other obstacles"
         }
@@ -52,8 +49,7 @@ extension AdminSession {
     ///
     /// SeaweedFS and release 0.1 cannot be asked, and always pass.
     func checkPlacement(_ parameters: [(String, String)]) async throws(CommandFailure) {
-        struct Placement: Decodable { var nodes: [String] }
-        _ = try await client.find(Placement.self, at: "/vol/placement", parameters)
+        _ = try await client.find(PlacementPlan.self, at: "/vol/placement", parameters)
     }
 
     /// Throws if no volume takes uploads with these options, and none can be created.

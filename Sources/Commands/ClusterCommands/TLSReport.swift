@@ -1,3 +1,4 @@
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Model
@@ -58,7 +59,7 @@ struct TLSReport: Decodable, Sendable {
         let addresses = (cluster.masters.map(\.address) + (cluster.servers ?? []).map(\.address))
             .compactMap { PeerAddress($0)?.http }
         // Waiting for a hung master would only repeat what the report says.
-        let silent = cluster.masters.filter { $0.state == NodeState.unresponsive.rawValue }
+        let silent = cluster.masters.filter { $0.state?.name == .unresponsive }
         let asked = addresses.filter { address in !silent.contains { $0.address == address } }
         var reports: [String: TLSReport] = [:]
         await withTaskGroup(of: (String, TLSReport?).self) { group in

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Model
@@ -6,8 +7,6 @@ import ReplicaControl
 
 /// Implements `weed volume delete -unlistedShards`.
 struct UnlistedShards {
-    private static let job = "discardShards"
-
     let admin: AdminFlags
     let ids: [VolumeID]
 
@@ -16,7 +15,9 @@ struct UnlistedShards {
             try await cluster.requireErasureCoding()
             for id in ids {
                 await preview.ask(volume: id) {
-                    guard try await !cluster.plan(Self.job, id).steps.isEmpty else { return nil }
+                    guard try await !cluster.plan(.discardShards, id).steps.isEmpty else {
+                        return nil
+                    }
                     return "would lose \(try await Self.summary(of: [id], cluster))"
                 }
             }
@@ -34,7 +35,7 @@ struct UnlistedShards {
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             await outcomes.record(each: ids) { id async throws(CommandFailure) in
                 do throws(JobFailure) {
-                    return try await cluster.perform(Self.job, id)?.remark
+                    return try await cluster.perform(.discardShards, id)?.remark
                         ?? "unlisted shards deleted"
                 } catch {
                     throw CommandFailure("not deleted: \(error.text)")

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -67,20 +68,7 @@ extension MoveReports.Balance {
 
     fileprivate var json: String {
         var json = JSONWriter(pretty: true)
-        json.object {
-            $0.field("state", state)
-            $0.field("spread", spread)
-            $0.array("servers") {
-                for server in servers {
-                    $0.object {
-                        $0.field("node", server.node)
-                        $0.field("diskType", server.diskType)
-                        $0.field("bytes", server.bytes)
-                        $0.field("wanted", server.wanted)
-                    }
-                }
-            }
-        }
+        json.encode(self)
         return json.text
     }
 }

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Model
@@ -16,7 +17,7 @@ extension VolumeAdmin.Delete {
             let open = row?.replicas.filter(\.isOpen) ?? []
             let job: ListedJob?
             do throws(JobFailure) {
-                job = try await cluster.perform("delete", id) { $0?.isDeleted ?? (row != nil) }
+                job = try await cluster.perform(.delete, id) { $0?.isDeleted ?? (row != nil) }
             } catch {
                 throw CommandFailure("not deleted everywhere: \(error.text)")
             }
@@ -85,7 +86,7 @@ extension VolumeAdmin.Delete {
                 "\(absence); pass -yes to delete a replica that \(node.http) cannot open")
         }
         do throws(JobFailure) {
-            try await cluster.perform("discard", id, [("node", node.http)])
+            try await cluster.perform(.discard(node: node.http), id)
         } catch {
             throw CommandFailure("\(absence); \(error.text)")
         }
@@ -97,7 +98,7 @@ extension AdminSession {
     /// Asks the leader to delete the replica on `node`; with `isForced`, even if the leader
     /// considers that unsafe.
     func remove(_ id: VolumeID, on node: PeerAddress, isForced: Bool) async throws(JobFailure) {
-        try await perform("remove", id, [("node", node.http), ("force", "\(isForced)")]) {
+        try await perform(.remove(node: node.http, isForced: isForced), id) {
             $0?.replica(on: node)?.isOpen != true
         }
     }

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -57,7 +58,7 @@ extension VolumeAdmin {
                 for volume in await cluster.refreshed(volumes) {
                     await preview.ask(volume: volume.id) {
                         guard let node else {
-                            return try await cluster.planned("delete", volume.id) { _ in
+                            return try await cluster.planned(.job(.delete, volume.id)) { _ in
                                 "would be deleted (\(volume.contents))"
                             }
                         }
@@ -66,10 +67,13 @@ extension VolumeAdmin {
                             let row =
                                 try await cluster.hasJobs()
                                 ? cluster.client.catalogVolume(volume.id) : nil
-                            return try await cluster.planned(
-                                row?.replica(on: node) == nil ? "discard" : "remove", volume.id,
-                                ["node": node.http, "force": "true"]
-                            ) { _ in "would lose any stale or unopened replica on \(node.http)" }
+                            let request: OperatorRequest =
+                                row?.replica(on: node) == nil
+                                ? .discard(node: node.http)
+                                : .remove(node: node.http, isForced: true)
+                            return try await cluster.planned(.job(request, volume.id)) { _ in
+                                "would lose any stale or unopened replica on \(node.http)"
+                            }
                         }
                         _ = try volume.replicas(on: node)
                         guard !others.isEmpty else {
@@ -79,7 +83,7 @@ extension VolumeAdmin {
                             throw CommandFailure("\(absence); pass -yes to delete it anyway")
                         }
                         return try await cluster.planned(
-                            "remove", volume.id, ["node": node.http, "force": "\(isConfirmed)"]
+                            .job(.remove(node: node.http, isForced: isConfirmed), volume.id)
                         ) { _ in
                             "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
                                 + (isConfirmed ? "" : ", if every file is verified there")

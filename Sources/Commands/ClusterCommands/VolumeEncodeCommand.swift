@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import CommandSupport
 import ReplicaControl
 import ClusterClient
@@ -46,7 +47,7 @@ extension VolumeAdmin {
                 that have begun continue if the command is interrupted; run it again for the rest.
                 """, DryRun.option { Coding(.decode, $0) })
 
-        /// The kinds of job, as `/vol/job` names them.
+        /// The three commands that this type implements.
         enum Kind: String {
             case encode, tier, decode
 
@@ -130,9 +131,16 @@ extension VolumeAdmin {
             }
         }
 
-        private var parameters: [(String, String)] {
-            [("force", "\(isForced)")] + (ratio.map { [("shards", $0)] } ?? [])
-                + (domain.map { [("survive", $0)] } ?? [])
+        /// The job for each volume; ``check()`` has validated its flags.
+        private var request: OperatorRequest {
+            switch kind {
+            case .encode:
+                .encode(
+                    ratio.flatMap { ShardRatio(parsing: $0) }, isForced: isForced,
+                    domain: domain.flatMap { FailureDomain(parsing: $0) })
+            case .tier: .tier
+            case .decode: .decode(isForced: isForced)
+            }
         }
 
         /// Returns the named ids, or else those of the selected volumes that need the job.
@@ -174,7 +182,7 @@ extension VolumeAdmin {
             try AdminSession.reading(admin.masters) { cluster in
                 for id in ids {
                     await preview.ask(volume: id) {
-                        let plan = try await cluster.plan(kind.rawValue, id, parameters)
+                        let plan = try await cluster.plan(request, id)
                         let warning = try await lossWarning(for: id, cluster)
                         return describe(plan).map { Coding.adding(warning, to: $0) }
                     }
@@ -218,7 +226,7 @@ extension VolumeAdmin {
             await OrderedWork.run(ids, parallel: AdminSession.parallelJobs) {
                 id -> (VolumeID, JobPlan?) in
                 // A refusal is reported when the job itself is asked for.
-                let plan = try? await cluster.plan(kind.rawValue, id, parameters)
+                let plan = try? await cluster.plan(request, id)
                 return (id, plan)
             } deliver: { id, plan in
                 guard let plan, !plan.steps.isEmpty, let remark = plan.remark, !remark.isEmpty
@@ -240,8 +248,7 @@ extension VolumeAdmin {
                     let job: ListedJob?
                     do throws(JobFailure) {
                         // Both jobs can be repeated, so a new leader is simply asked again.
-                        job = try await cluster.perform(
-                            kind.rawValue, id, parameters)
+                        job = try await cluster.perform(request, id)
                     } catch {
                         throw CommandFailure("not \(kind.participle): \(error.text)")
                     }

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -64,7 +65,7 @@ extension VolumeAdmin {
                 try await cluster.requireJobs()
                 if let node {
                     await preview.ask(node.http) {
-                        try await cluster.planned("forgetServer", nil, ["node": node.http]) { _ in
+                        try await cluster.planned(.forgetServer(node: node.http)) { _ in
                             "would be forgotten"
                         }
                     }
@@ -72,7 +73,7 @@ extension VolumeAdmin {
                 for id in ids {
                     await preview.ask(volume: id) {
                         let volume = try await cluster.client.requireVolume(id)
-                        return try await cluster.planned("forget", id) { _ in
+                        return try await cluster.planned(.job(.forget, id)) { _ in
                             "would be forgotten; it was on \(volume.replicas.map(\.node).listed())"
                         }
                     }
@@ -92,7 +93,7 @@ extension VolumeAdmin {
                 }
                 await outcomes.record(each: ids) { id async throws(CommandFailure) in
                     do throws(JobFailure) {
-                        try await cluster.perform("forget", id) { $0 == nil }
+                        try await cluster.perform(.forget, id) { $0 == nil }
                         return "forgotten"
                     } catch {
                         throw CommandFailure("not forgotten: \(error.text)")

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -188,7 +189,7 @@ extension CatalogVolume {
         if let ratio { json.field("ratio", ratio) }
         if let decodedReplication { json.field("decodedReplication", decodedReplication) }
         if let failureDomain { json.field("failureDomain", failureDomain) }
-        if let survives { json.object("survives", survives.write) }
+        if let survives { json.field("survives", document: survives) }
         json.field("diskBytes", diskSize)
         json.field("missingShards", missingShards.count)
         json.array("shards") { list in

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -91,8 +92,7 @@ extension VolumeAdmin {
                 await outcomes.record(jobs: "merge", of: merged, cluster) {
                     id async throws(CommandFailure) in
                     do throws(JobFailure) {
-                        try await cluster.perform(
-                            "merge", id, node.map { [("node", $0.http)] } ?? [])
+                        try await cluster.perform(.merge(including: node?.http), id)
                         return "merged"
                     } catch {
                         throw CommandFailure("not merged: \(error.text)")

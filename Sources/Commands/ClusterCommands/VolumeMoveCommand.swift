@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -51,6 +52,10 @@ extension VolumeAdmin {
             try selection.check()
         }
 
+        private func request(for id: VolumeID) -> MoveRequest {
+            MoveRequest(id, from: source?.http, to: target?.http)
+        }
+
         func preview(_ preview: Preview) throws {
             let ids = try selection.ids(admin.masters)
             try AdminSession.reading(admin.masters) { cluster in
@@ -59,14 +64,13 @@ extension VolumeAdmin {
                     await preview.ask(volume: id) {
                         guard known.contains(id) else { throw CommandFailure.unknownVolume }
                         if let diskType {
-                            return try await cluster.planned("migrate", id, ["disk": diskType]) {
+                            return try await cluster.planned(.job(.migrate(diskType: diskType), id))
+                            {
                                 $0?.steps.isEmpty == true
                                     ? "is already on \(diskType)" : "would be moved to \(diskType)"
                             }
                         }
-                        return try await cluster.planned(
-                            "move", id, ["source": source?.http, "target": target?.http]
-                        ) { plan in
+                        return try await cluster.planned(.move(request(for: id))) { plan in
                             // The moves of other volumes can change the leader's choice.
                             "would be moved from \(plan?.source ?? source?.http ?? "its server") to "
                                 + (target?.http ?? "a server that the leader chooses")
@@ -82,16 +86,12 @@ extension VolumeAdmin {
             let outcomes = Outcomes(admin.format)
             if let diskType { return try move(ids, to: diskType, outcomes) }
             let timeout = Duration.seconds(timeout)
-            let endpoints =
-                (source.map { [("source", $0.http)] } ?? [])
-                + (target.map { [("target", $0.http)] } ?? [])
             try ClusterClient.with(masters: admin.masters) { client async throws(CommandFailure) in
                 var moves: [VolumeID: MoveReports.Move] = [:]
                 for id in ids {
                     do throws(CommandFailure) {
                         moves[id] = try await client.ask(
-                            MoveReports.One.self, "POST", "/vol/move",
-                            [("volumeId", "\(id)")] + endpoints
+                            MoveReports.One.self, "POST", "/vol/move", request(for: id).query
                         ).move
                     } catch {
                         outcomes.failed(id, error)
@@ -99,7 +99,7 @@ extension VolumeAdmin {
                 }
                 try await JobProgress.showing("move", of: Array(moves.keys), client) {
                     progress async throws(CommandFailure) in
-                    try await Move.monitor(moves, endpoints, timeout, client, outcomes, progress)
+                    try await monitor(moves, timeout, client, outcomes, progress)
                 }
             }
             try outcomes.finish()
@@ -111,7 +111,7 @@ extension VolumeAdmin {
                 await outcomes.record(jobs: "move", of: ids, cluster) {
                     id async throws(CommandFailure) in
                     do throws(JobFailure) {
-                        let job = try await cluster.perform("migrate", id, [("disk", diskType)])
+                        let job = try await cluster.perform(.migrate(diskType: diskType), id)
                         return job?.remark ?? "moved to \(diskType)"
                     } catch {
                         throw CommandFailure("not moved: \(error)")
@@ -124,10 +124,8 @@ extension VolumeAdmin {
         /// Polls the moves until all have ended.
         ///
         /// Cancels the remaining moves once all of them have been waiting to start for `timeout`.
-        private static func monitor(
-            _ begun: [VolumeID: MoveReports.Move], _ endpoints: [(String, String)],
-            _ timeout: Duration,
-            _ client: ClusterClient,
+        private func monitor(
+            _ begun: [VolumeID: MoveReports.Move], _ timeout: Duration, _ client: ClusterClient,
             _ outcomes: Outcomes, _ progress: JobProgress
         ) async throws(CommandFailure) {
             var moves = begun
@@ -136,7 +134,7 @@ extension VolumeAdmin {
             while !open.isEmpty {
                 for id in open.sorted() {
                     guard let move = moves[id] else { continue }
-                    let next = try await poll(move, endpoints, client)
+                    let next = try await poll(move, client)
                     if let next {
                         moves[id] = next
                         guard next.state.isOver else { continue }
@@ -148,7 +146,7 @@ extension VolumeAdmin {
                 let waits = open.compactMap { moves[$0]?.state == .waiting ? moves[$0] : nil }
                 if waits.count < open.count { movedAt = .now }
                 if !open.isEmpty, ContinuousClock.now - movedAt > timeout {
-                    return await giveUp(waits, client, outcomes)
+                    return await Move.giveUp(waits, client, outcomes)
                 }
                 if !open.isEmpty { try? await Task.sleep(for: MoveReports.pause) }
             }
@@ -159,8 +157,8 @@ extension VolumeAdmin {
         /// A new leader does not know the move, so the move is resubmitted unless the catalog shows
         /// that it completed. Returns `nil` if the outcome cannot be determined because the new
         /// leader has no catalog.
-        private static func poll(
-            _ move: MoveReports.Move, _ endpoints: [(String, String)], _ client: ClusterClient
+        private func poll(
+            _ move: MoveReports.Move, _ client: ClusterClient
         ) async throws(CommandFailure) -> MoveReports.Move? {
             let found = try await client.ask(
                 MoveReports.Moves.self, "GET", "/vol/moves", [("id", "\(move.id)")],
@@ -183,7 +181,7 @@ extension VolumeAdmin {
                 }
                 return try await client.ask(
                     MoveReports.One.self, "POST", "/vol/move",
-                    [("volumeId", "\(move.volume)")] + endpoints, retriesUnreachable: true
+                    request(for: move.volume).query, retriesUnreachable: true
                 ).move
             } catch {
                 move.state = .failed

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -45,9 +46,9 @@ extension VolumeAdmin {
                         // The plan of an encoded volume's repair ends before it adds members.
                         if volume.hasBase, volume.members.count < volume.wanted {
                             try await cluster.planned(
-                                "placement", id, ["replication": volume.replication])
+                                .placement(id, volume.info.replication))
                         }
-                        return try await cluster.planned("repair", id) { plan in
+                        return try await cluster.planned(.job(.repair, id)) { plan in
                             "would be repaired\(plan?.source.map { " from \($0)" } ?? ""): \(absence)"
                         }
                     }
@@ -98,7 +99,7 @@ extension VolumeAdmin {
             var failures: [String] = []
             for _ in 0...volume.wanted + failureLimit where volume.shortfall != nil {
                 do throws(JobFailure) {
-                    try await cluster.perform("repair", id)
+                    try await cluster.perform(.repair, id)
                 } catch {
                     // After a failed copy the leader chooses another server, if there is one.
                     guard !failures.contains(error.text), failures.count < failureLimit else {
@@ -155,7 +156,7 @@ extension VolumeAdmin {
                         }
                         let kept = volume.members.isEmpty ? open : volume.members
                         let missing = volume.missing.map(\.node)
-                        return try await cluster.planned("accept", id, ["node": node?.http]) { _ in
+                        return try await cluster.planned(.job(.accept(node: node?.http), id)) { _ in
                             "would go on with \(kept.map(\.node).listed())"
                                 + (missing.isEmpty ? "" : ", without \(missing.listed())")
                         }

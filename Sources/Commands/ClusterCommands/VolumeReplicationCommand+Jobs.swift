@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Model
@@ -19,7 +20,7 @@ extension VolumeAdmin.Replication {
         if isChosen { try await removeSurplus(of: id, for: replication, isConfirmed, cluster) }
         while true {
             do throws(JobFailure) {
-                try await cluster.perform("replication", id, [("replication", "\(replication)")])
+                try await cluster.perform(.replication(replication), id)
                 break
             } catch {
                 let canForce = error.isRefusal && isLowering && !isChosen

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -87,12 +88,13 @@ extension VolumeAdmin {
                         let givesUp = try row.map {
                             try Replication.givesUpMembers(of: $0, for: wanted, isConfirmed)
                         }
-                        let setting: KeyValuePairs<String, String?> = ["replication": "\(wanted)"]
-                        let planned = try await cluster.planned(
-                            givesUp == true ? "accept" : "replication", volume.id, setting
-                        ) { _ in line }
+                        let request: OperatorRequest =
+                            givesUp == true ? .accept(node: nil) : .replication(wanted)
+                        let planned = try await cluster.planned(.job(request, volume.id)) { _ in
+                            line
+                        }
                         if old != wanted || row?.missing.isEmpty != false {
-                            try await cluster.planned("placement", volume.id, setting)
+                            try await cluster.planned(.placement(volume.id, wanted))
                         }
                         return planned
                     }

@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -192,7 +193,7 @@ extension VolumeAdmin {
             var damaged = [PlacedShard]()
             var failure = String?.none
             do {
-                damaged = try await cluster.perform("verifyShards", id)?.damagedShards ?? []
+                damaged = try await cluster.perform(.verifyShards, id)?.damagedShards ?? []
                 // A server may have left while the job was waiting for its turn.
                 row = try await cluster.client.requireVolume(id)
             } catch {

@@ -1,4 +1,5 @@
 import AdminClient
+package import AdminDocuments
 package import ClusterClient
 package import Flags
 import Glibc

@@ -56,30 +56,6 @@ struct BackupHealth {
         ]
     }
 
-    func write(to json: inout JSONWriter) {
-        guard !all.schedules.isEmpty else { return }
-        if let newest = all.newest { json.object("lastBackup") { write(newest, to: &$0) } }
-        json.array("backups") { json in
-            for schedule in all.schedules { json.object { write(schedule, to: &$0) } }
-        }
-    }
-
-    private func write(_ schedule: BackupSchedule, to json: inout JSONWriter) {
-        json.field("directory", schedule.name.directory)
-        if let volumes = schedule.name.volumes { json.field("volumes", volumes) }
-        if let collection = schedule.name.collection { json.field("collection", collection) }
-        json.field("host", schedule.last.host)
-        json.field("state", schedule.state(at: now).rawValue)
-        json.field("lastRun", schedule.last.ended)
-        if let time = schedule.completeAt {
-            json.field("lastComplete", time)
-            json.field("ageSeconds", age(of: time))
-        }
-        if let interval = schedule.interval { json.field("intervalSeconds", interval) }
-        json.field("failures", schedule.failures)
-        if let error = schedule.last.error { json.field("error", error) }
-    }
-
     func write(to text: inout MetricsText) {
         guard !all.schedules.isEmpty else { return }
         func gauge(_ name: String, _ help: String, _ value: (BackupSchedule) -> UInt64?) {

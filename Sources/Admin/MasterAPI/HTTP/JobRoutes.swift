@@ -1,3 +1,4 @@
+import AdminDocuments
 import Cluster
 import HTTPServer
 import Log
@@ -39,34 +40,50 @@ struct JobRoutes {
         let restores = RestoreRoutes(core: core)
         switch route {
         case .job where try parameters.flag("dryRun"):
-            // An earlier master ignores `dryRun`, and would carry out any kind that it knows.
-            guard ["encode", "tier", "decode", "discardShards"].contains(parameters["kind"]) else {
-                throw Refusal(400, "dryRun needs the kind encode, tier, decode or discardShards")
+            let kinds = OperatorRequest.Kind.allCases.filter(\.allowsDryRun)
+            guard kinds.map(\.rawValue).contains(parameters["kind"]) else {
+                throw Refusal(
+                    400, "dryRun needs the kind \(OperatorRequest.Kind.alternatives(kinds))")
             }
             return try plan(parameters)
         case .plan: return try plan(parameters)
-        case .job: return .object("job", try submitJob(parameters), 202, pretty: pretty)
-        case .jobStop: return .object("job", try stopJob(parameters), pretty: pretty)
-        case .jobs: return .list("jobs", try jobs(parameters), pretty: pretty)
+        case .job:
+            let job = ListedJob(try submitJob(parameters))
+            return .document(ListedJob.One(job: job), 202, pretty: pretty)
+        case .jobStop:
+            return .document(ListedJob.One(job: ListedJob(try stopJob(parameters))), pretty: pretty)
+        case .jobs:
+            let listed = try jobs(parameters).map { ListedJob($0) }
+            return .document(ListedJob.All(jobs: listed), pretty: pretty)
         case .ids: return try await restores.ids(parameters, isWriting: isWriting)
         case .backup: return try await BackupRoutes(core: core).report(parameters)
         case .forgetBackup: return try await BackupRoutes(core: core).forget(parameters)
         case .rules:
-            return .list("rules", try RuleRoutes(core: core).list(parameters), pretty: pretty)
+            let reports = try RuleRoutes(core: core).list(parameters)
+            return .json(pretty: pretty) { json in
+                json.object {
+                    $0.array("rules") { for report in reports { $0.object(report.write) } }
+                }
+            }
         case .rule:
-            return .object(
-                "rule", try await RuleRoutes(core: core).change(parameters), pretty: pretty)
+            let report = try await RuleRoutes(core: core).change(parameters)
+            return .json(pretty: pretty) { $0.object { $0.object("rule", report.write) } }
         case .placement: return try restores.placement(parameters)
-        case .move: return .object("move", try moves.move(parameters), 202, pretty: pretty)
-        case .moveStop: return .object("move", try moves.stopMove(parameters), pretty: pretty)
-        case .moves: return .list("moves", try moves.moves(parameters), pretty: pretty)
+        case .move:
+            return .document(MoveReports.One(move: try moves.move(parameters)), 202, pretty: pretty)
+        case .moveStop:
+            return .document(MoveReports.One(move: try moves.stopMove(parameters)), pretty: pretty)
+        case .moves:
+            return .document(MoveReports.Moves(moves: try moves.moves(parameters)), pretty: pretty)
         case .drain:
-            let report = try await core.startDrain(try parameters.node(), path)
-            return .object("drain", report, 202, pretty: pretty)
+            let drain = MoveReports.Drain(try await core.startDrain(try parameters.node(), path))
+            return .document(MoveReports.OneDrain(drain: drain), 202, pretty: pretty)
         case .drainStop:
-            let report = try await core.stopDrain(try parameters.node(), path)
-            return .object("drain", report, pretty: pretty)
-        case .drains: return .list("drains", try moves.drains(parameters), pretty: pretty)
+            let drain = MoveReports.Drain(try await core.stopDrain(try parameters.node(), path))
+            return .document(MoveReports.OneDrain(drain: drain), pretty: pretty)
+        case .drains:
+            return .document(
+                MoveReports.Drains(drains: try moves.drains(parameters)), pretty: pretty)
         case .volumeAccept:
             try await accept(parameters)
             return VolumeLookup(core).reply(parameters)
@@ -93,26 +110,34 @@ struct JobRoutes {
 
     private func submitJob(_ parameters: Parameters) throws(Refusal) -> Job {
         let id = try parameters.volumeID()
-        return try submit(try core.requireWarmLeader().request(parameters), for: id)
+        let view = try core.requireWarmLeader()
+        return try submit(try view.resolve(try OperatorRequest(parameters)), for: id)
     }
 
     /// Answers a dry run with the job that would start now, or with its refusal.
     private func plan(_ parameters: Parameters) throws(Refusal) -> Reply {
         let view = try core.requireWarmLeader()
-        let pretty = parameters.isPretty
-        guard parameters["kind"] != "forgetServer" else {
-            let node = try parameters.node()
+        let plan: JobPlan?
+        switch try PlanRequest(parameters) {
+        case .job(let request, let id): plan = try preview(.job(try view.resolve(request)), for: id)
+        case .move(let move): plan = try preview(.job(try view.resolve(move)), for: move.volume)
+        case .drain(let id, let node, let directory):
+            plan = try preview(.drain(try view.server(named: node), path: directory ?? ""), for: id)
+        case .placement(let id, let replication):
+            plan = try preview(.placement(replication), for: id)
+        case .forgetServer(let node):
             _ = try withExecutor { executor throws(Obstacle) in
                 try executor.forgettableDirectories(of: node)
             }
-            return .json(pretty: pretty) { $0.object { _ in } }
+            plan = nil
         }
-        let id = try parameters.volumeID()
-        let query = try view.query(parameters)
-        let job = try withExecutor { executor throws(Obstacle) in
-            try executor.preview(query, for: id)
+        return .document(JobPlan.One(plan: plan), pretty: parameters.isPretty)
+    }
+
+    private func preview(_ query: PlanQuery, for id: VolumeID) throws(Refusal) -> JobPlan {
+        try withExecutor { executor throws(Obstacle) in
+            JobPlan(try executor.preview(query, for: id))
         }
-        return .object("plan", JobPlan(job: job), pretty: pretty)
     }
 
     func stopJob(_ parameters: Parameters) throws(Refusal) -> Job {
@@ -140,7 +165,7 @@ struct JobRoutes {
     /// Runs an `accept` job, which resumes a volume with its remaining replicas, and waits for it.
     private func accept(_ parameters: Parameters) async throws(Refusal) {
         let id = try parameters.volumeID()
-        let request = JobRequest.accept(try core.requireWarmLeader().server(parameters, "node"))
+        let request = try core.requireWarmLeader().resolve(.accept(node: parameters.text("node")))
         guard let executor = core.executor else { throw .lostLeadership }
         let job: Job
         do throws(Obstacle) {
@@ -164,58 +189,6 @@ struct JobRoutes {
 }
 
 extension Parameters {
-    func volumeID() throws(Refusal) -> VolumeID {
-        guard let id = VolumeID(self["volumeId"]) else {
-            throw Refusal(400, "volumeId is required")
-        }
-        return id
-    }
-
-    fileprivate func node() throws(Refusal) -> String {
-        guard !self["node"].isEmpty else {
-            throw Refusal(400, "node is required: the host:port of a volume server")
-        }
-        return self["node"]
-    }
-
-    func flag(_ name: String) throws(Refusal) -> Bool {
-        guard ["", "false", "true"].contains(self[name]) else {
-            throw Refusal(400, "\(name) must be true or false")
-        }
-        return self[name] == "true"
-    }
-
-    fileprivate func requiredReplication() throws(Refusal) -> ReplicaPlacement {
-        guard case let text = self["replication"], !text.isEmpty,
-            let replication = try? ReplicaPlacement(parsing: text)
-        else { throw Refusal(400, "replication is required: three digits, such as 001") }
-        return replication
-    }
-
-    /// The parameter `shards`, in which a plus sign that the client did not escape arrives as a space.
-    var ratioText: String { String(self["shards"].map { $0 == " " ? "+" : $0 }) }
-
-    fileprivate func ratio() throws(Refusal) -> ShardRatio? {
-        let text = ratioText
-        guard !text.isEmpty else { return nil }
-        guard let ratio = ShardRatio(parsing: text) else {
-            throw Refusal(
-                400,
-                "shards must be the numbers of data and parity shards, such as 10+4, and at most "
-                    + "\(ShardRatio.totalLimit) together, not \"\(text.prefix(64))\"")
-        }
-        return ratio
-    }
-
-    func failureDomain() throws(Refusal) -> FailureDomain? {
-        let text = self["survive"]
-        guard text.isEmpty || FailureDomain(parsing: text) != nil else {
-            throw Refusal(
-                400, "survive must be server, rack or dataCenter, not \"\(text.prefix(64))\"")
-        }
-        return FailureDomain(parsing: text)
-    }
-
     /// Parses an optional integer parameter.
     func number<Value: FixedWidthInteger>(_ name: String, as _: Value.Type) throws(Refusal)
         -> Value?
@@ -229,58 +202,36 @@ extension Parameters {
 }
 
 extension LeaderView {
-    /// Returns the connected volume server given in the request parameter `name`.
-    ///
-    /// Returns `nil` if the parameter is absent, and throws if the server is not connected.
-    func server(_ parameters: Parameters, _ name: String) throws(Refusal) -> ServerKey? {
-        parameters[name].isEmpty ? nil : try server(named: parameters[name]).key
+    /// Returns the key of a named server, or `nil` for no name; throws if it is not connected.
+    private func key(of name: String?) throws(Refusal) -> ServerKey? {
+        guard let name else { return nil }
+        return try server(named: name).key
     }
 
-    func move(_ parameters: Parameters) throws(Refusal) -> JobRequest {
-        .move(from: try server(parameters, "source"), to: try server(parameters, "target"))
+    /// Looks up the servers of a move, and returns the request for the scheduler.
+    func resolve(_ move: MoveRequest) throws(Refusal) -> JobRequest {
+        .move(from: try key(of: move.source), to: try key(of: move.target))
     }
 
-    fileprivate func query(_ parameters: Parameters) throws(Refusal) -> PlanQuery {
-        switch parameters["kind"] {
-        case "move": .job(try move(parameters))
-        case "drain":
-            .drain(try server(named: try parameters.node()), path: parameters["directory"])
-        case "placement": .placement(try parameters.requiredReplication())
-        default: .job(try request(parameters))
-        }
-    }
-
-    fileprivate func request(_ parameters: Parameters) throws(Refusal) -> JobRequest {
-        switch parameters["kind"] {
-        case "repair": return .repair
-        case "delete": return .delete
-        case "forget": return .forget
-        case "migrate":
-            guard case let type = parameters["disk"], (1...64).contains(type.utf8.count) else {
-                throw Refusal(400, "disk is required: a disk type, such as hdd", cause: .invalid)
-            }
-            return .changeDiskType(DiskTypeName.inner(type))
-        case "merge": return .merge(including: try server(parameters, "node"))
-        case "accept": return .accept(try server(parameters, "node"))
-        case "remove":
-            let rule: RemovalRule = try parameters.flag("force") ? .force : .proof
-            return .remove(try server(named: try parameters.node()).key, rule, isTool: false)
-        case "discard": return .discard(try server(named: try parameters.node()).key)
-        case "encode":
-            return .encode(
-                try parameters.ratio(), force: try parameters.flag("force"),
-                domain: try parameters.failureDomain())
-        case "decode": return .decode(force: try parameters.flag("force"))
-        case "tier": return .tier
-        case "verifyShards": return .verifyShards
-        case "discardShards": return .discardShards
-        case "replication": return .setReplication(try parameters.requiredReplication())
-        default:
-            throw Refusal(
-                400,
-                "kind is required: repair, replication, migrate, remove, discard, delete, merge, accept, "
-                    + "forget, encode, tier, decode, verifyShards or discardShards"
-            )
+    /// Looks up the servers of an operator's request, and returns the request for the scheduler.
+    fileprivate func resolve(_ request: OperatorRequest) throws(Refusal) -> JobRequest {
+        switch request {
+        case .repair: .repair
+        case .replication(let setting): .setReplication(setting)
+        case .migrate(let diskType): .changeDiskType(DiskTypeName.inner(diskType))
+        case .remove(let node, let isForced):
+            .remove(try server(named: node).key, isForced ? .force : .proof, isTool: false)
+        case .discard(let node): .discard(try server(named: node).key)
+        case .delete: .delete
+        case .merge(let node): .merge(including: try key(of: node))
+        case .accept(let node): .accept(try key(of: node))
+        case .forget: .forget
+        case .encode(let ratio, let isForced, let domain):
+            .encode(ratio, force: isForced, domain: domain)
+        case .tier: .tier
+        case .decode(let isForced): .decode(force: isForced)
+        case .verifyShards: .verifyShards
+        case .discardShards: .discardShards
         }
     }
 }

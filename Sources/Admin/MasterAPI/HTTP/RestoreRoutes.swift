@@ -1,3 +1,4 @@
+import AdminDocuments
 import Allocation
 import Cluster
 import Master
@@ -59,8 +60,6 @@ struct RestoreRoutes {
         plan.bytes = try parameters.number("size", as: UInt64.self) ?? 0
         plan.excluded = Set(parameters["exclude"].split(separator: ",").map(String.init))
         let nodes = try core.previewPlacement(plan)
-        return .json(pretty: parameters.isPretty) {
-            $0.object { $0.array("nodes") { json in for node in nodes { json.value(node) } } }
-        }
+        return .document(PlacementPlan(nodes: nodes), pretty: parameters.isPretty)
     }
 }

@@ -1,3 +1,4 @@
+import AdminDocuments
 import Allocation
 import Cluster
 import Master
@@ -5,7 +6,7 @@ import Model
 import ReplicaControl
 
 /// One encoding of a volume with its connected shards, for `/vol/replicas` and the volume's page.
-struct EncodingReport: JSONFields {
+struct EncodingReport {
     let id: EncodingID
     let state: EncodingStateName
     let shards: [ObservedShard]
@@ -41,27 +42,21 @@ struct EncodingReport: JSONFields {
         return shard.status.isDamaged || isForeign ? .damaged : .intact
     }
 
-    func write(to json: inout JSONWriter) {
-        json.field("id", Encoding.name(of: id))
-        json.field("state", state.rawValue)
-        if let ratio = encoding?.ratio ?? shards.lazy.compactMap(\.status.ratio).first {
-            json.field("ratio", ratio.description)
+    /// The encoding as `/vol/replicas` lists it.
+    var listed: ListedEncoding {
+        var listed = ListedEncoding(id: Encoding.name(of: id), state: state)
+        let ratio = encoding?.ratio ?? shards.lazy.compactMap(\.status.ratio).first
+        listed.ratio = ratio?.description
+        if let encoding, encoding.isComplete { listed.baseSize = encoding.baseSize }
+        listed.missing = missing.unlessEmpty
+        listed.shards = shards.map { shard in
+            var entry = ListedEncoding.Shard(
+                number: shard.status.id.number, node: shard.server.url, size: shard.status.size,
+                state: state(of: shard))
+            entry.directory = shard.path
+            return entry
         }
-        if let encoding, encoding.isComplete { json.field("baseSize", encoding.baseSize) }
-        if case let missing = missing, !missing.isEmpty {
-            json.array("missing") { for number in missing { $0.value(number) } }
-        }
-        json.array("shards") { json in
-            for shard in shards {
-                json.object {
-                    $0.field("number", shard.status.id.number)
-                    $0.field("node", shard.server.url)
-                    $0.field("directory", shard.path)
-                    $0.field("size", shard.status.size)
-                    $0.field("state", state(of: shard).rawValue)
-                }
-            }
-        }
+        return listed
     }
 }
 

@@ -1,3 +1,4 @@
+import AdminDocuments
 import Allocation
 import Cluster
 import Master
@@ -22,7 +23,7 @@ extension LeaderView {
         var written = 0
         var next = VolumeID?.none
         stream.json.begin(.object)
-        stream.json.key("volumes")
+        stream.json.key(CatalogPage.volumesKey)
         stream.json.begin(.array)
         for id in named.map({ [$0] }) ?? topology.volumeIDs where id >= first {
             scanned += 1
@@ -32,34 +33,28 @@ extension LeaderView {
                 isEncoded
                     ? hasShards(id)
                     : topology.catalog.contains(id) || !topology.replicas(of: id).isEmpty,
-                let write = entry(id, isNamed: named != nil, isEncoded: isEncoded, kinds, node)
+                var entry = entry(id, isNamed: named != nil, isEncoded: isEncoded, kinds, node)
             else { continue }
             guard written < limit else {
                 next = id
                 break
             }
             written += 1
-            stream.json.object { json in
-                write(&json)
-                guard showsObjects, let use = health(of: id).map({ ObjectUse($0, conditions) })
-                else { return }
-                json.array("usedEncodings") {
-                    for id in use.used { $0.value(Encoding.name(of: id)) }
-                }
-                json.array("retiredEncodings") {
-                    for id in use.retired { $0.value(Encoding.name(of: id)) }
-                }
+            if showsObjects, let use = health(of: id).map({ ObjectUse($0, conditions) }) {
+                entry.usedEncodings = use.used.map { Encoding.name(of: $0) }
+                entry.retiredEncodings = use.retired.map { Encoding.name(of: $0) }
             }
+            stream.json.encode(entry)
             try await stream.sendIfFull()
         }
         stream.json.end(.array)
-        if let next { stream.json.field("next", next) }
-        if named == nil, first == 0, case let ids = topology.absentUnconvertedVolumes.keys,
-            !ids.isEmpty
-        {
-            stream.json.array("absentSeaweedFSVolumes") { for id in ids.sorted() { $0.value(id) } }
+        var summary = CatalogPage.Summary(isWarmingUp: conditions.isWarmingUp)
+        summary.next = next
+        if named == nil, first == 0 {
+            summary.absentSeaweedFSVolumes =
+                topology.absentUnconvertedVolumes.keys.sorted().unlessEmpty
         }
-        stream.json.field("isWarmingUp", conditions.isWarmingUp)
+        stream.json.fields(of: summary)
         stream.json.end(.object)
     }
 
@@ -68,12 +63,10 @@ extension LeaderView {
             || topology.catalog[id]?.encodings.listed.isEmpty == false
     }
 
-    /// Returns the function that writes a volume's fields, or `nil` if the filters exclude it.
+    /// Returns a volume's entry, or `nil` if the filters exclude it.
     private func entry(
         _ id: VolumeID, isNamed: Bool, isEncoded: Bool, _ kinds: [VolumeIssue.Kind], _ node: String
-    )
-        -> ((inout JSONWriter) -> Void)?
-    {
+    ) -> CatalogVolume? {
         let isHeld =
             node.isEmpty || topology.unconvertedHolders(of: id).contains { $0.server.url == node }
         let volume = health(of: id)
@@ -82,17 +75,14 @@ extension LeaderView {
             guard isHeld, kinds.isEmpty || kinds.contains(where: issues.contains) else {
                 return nil
             }
-            return { json in
-                write(shards.row, issues, to: &json)
-                json.array("replicas") { _ in }
-            }
+            return describe(shards.row, issues)
         }
         guard let volume, isNamed || volume.set.isLive || !volume.issues.isEmpty,
             kinds.isEmpty || kinds.contains(where: volume.has),
             isHeld || volume.set.replicas.contains(where: { url(of: $0) == node })
                 || volume.set.shards.contains(where: { $0.server.url == node })
         else { return nil }
-        return { write(volume, to: &$0) }
+        return describe(volume)
     }
 
     private static func issues(_ text: String) throws(Refusal) -> [VolumeIssue.Kind] {
@@ -105,96 +95,84 @@ extension LeaderView {
         }
     }
 
-    private func write(_ row: VolumeRow, _ issues: [VolumeIssue.Kind], to json: inout JSONWriter) {
-        json.field("volume", row.id)
-        json.field("collection", row.collection)
-        json.field("replication", row.replication.description)
-        json.field("ttl", row.ttl.description)
-        json.field("diskType", DiskTypeName.shown(row.diskType))
-        json.field("stage", StageName(row.stage).rawValue)
-        json.field("mode", ModeName(row.mode).rawValue)
-        json.field("epoch", row.epoch)
-        json.field("healthy", !issues.contains { $0.severity.isFault })
-        json.array("issues") { json in
-            for kind in VolumeIssue.Kind.allCases where issues.contains(kind) {
-                json.value(kind.rawValue)
-            }
+    /// Returns an entry with the fields that need no replica.
+    private func describe(_ row: VolumeRow, _ issues: [VolumeIssue.Kind]) -> CatalogVolume {
+        let distinct = issues.isEmpty ? [] : VolumeIssue.Kind.allCases.filter(issues.contains)
+        var entry = CatalogVolume(
+            volume: row.id, collection: row.collection, replication: row.replication.description,
+            ttl: row.ttl.description, diskType: DiskTypeName.shown(row.diskType),
+            stage: StageName(row.stage), mode: ModeName(row.mode),
+            issues: distinct.map { Reported($0) }, replicas: [])
+        entry.epoch = row.epoch
+        entry.healthy = !issues.contains { $0.severity.isFault }
+        entry.seaweedFSShards = topology.currentUnconvertedHolders(of: row.id).unlessEmpty?.map {
+            var shards = CatalogVolume.SeaweedFSShards(node: $0.server.url)
+            shards.numbers = $0.shardNumbers
+            shards.size = $0.shardSize.saturatingMultiply(UInt64($0.numbers.nonzeroBitCount))
+            return shards
         }
-        guard case let holders = topology.currentUnconvertedHolders(of: row.id), !holders.isEmpty
-        else { return }
-        json.array("seaweedFSShards") { json in
-            for holder in holders {
-                json.object {
-                    $0.field("node", holder.server.url)
-                    $0.array("numbers") { for number in holder.shardNumbers { $0.value(number) } }
-                    $0.field(
-                        "size",
-                        holder.shardSize.saturatingMultiply(UInt64(holder.numbers.nonzeroBitCount)))
-                }
-            }
-        }
+        return entry
     }
 
-    private func write(_ volume: VolumeHealth, to json: inout JSONWriter) {
-        write(volume.set.row, volume.issues.map(\.kind), to: &json)
-        if volume.set.isLive {
-            json.object("survives", volume.set.protection.write)
-            let intake = Intake(volume.set, in: topology)
-            json.field("isFull", intake.isFull)
-            json.field("isNearlyFull", intake.isNearlyFull)
+    private func describe(_ volume: VolumeHealth) -> CatalogVolume {
+        let set = volume.set
+        var entry = describe(set.row, volume.issues.map(\.kind))
+        if set.isLive {
+            let intake = Intake(set, in: topology)
+            entry.survives = set.protection
+            entry.isFull = intake.isFull
+            entry.isNearlyFull = intake.isNearlyFull
         }
-        if volume.set.isTiered { json.field("isTiered", true) }
-        if let base = volume.set.base?.shards {
-            json.field("failureDomain", volume.set.row.encodings.domain.description)
-            json.field("ratio", base.ratio.description)
+        if set.isTiered { entry.isTiered = true }
+        if let base = set.base?.shards {
+            entry.failureDomain = set.row.encodings.domain.description
+            entry.ratio = base.ratio.description
         }
-        if let plain = volume.set.row.encodings.plainReplication {
-            json.field("decodedReplication", plain.description)
-        }
-        if case let encodings = EncodingReport.all(of: volume.set), !encodings.isEmpty {
-            json.array("encodings") { for encoding in encodings { $0.object(encoding.write) } }
-        }
-        if let cause = volume.compatibilityCause { json.field("compatibility", cause.rawValue) }
-        if let obstacle = volume.obstacle { json.field("obstacle", obstacle) }
-        if let job = volume.job { json.field("job", job.id) }
-        json.array("replicas") { json in
-            for replica in volume.set.replicas {
-                json.object { write(replica, of: volume, to: &$0) }
-            }
-        }
+        entry.decodedReplication = set.row.encodings.plainReplication?.description
+        entry.encodings = EncodingReport.all(of: set).map(\.listed).unlessEmpty
+        entry.compatibility = volume.compatibilityCause?.rawValue
+        entry.obstacle = volume.obstacle
+        entry.job = volume.job?.id
+        entry.replicas = set.replicas.map { describe($0, of: volume) }
+        return entry
     }
 
-    private func write(
-        _ replica: ReplicaSet.Replica, of volume: VolumeHealth, to json: inout JSONWriter
-    ) {
+    private func describe(_ replica: ReplicaSet.Replica, of volume: VolumeHealth)
+        -> CatalogVolume.Replica
+    {
         let directory =
             replica.server?.directories.first { $0.id == replica.directory }
             ?? topology.catalog.directories[replica.directory]
-        json.field("node", url(of: replica))
-        if let server = replica.server { json.field("grpcPort", server.address.grpcPort) }
-        json.field("directory", directory?.path ?? "")
-        json.field("dataCenter", directory?.dataCenter ?? "")
-        json.field("rack", directory?.rack ?? "")
-        json.field("role", RoleName(replica.role).rawValue)
-        let issues = volume.issues(in: replica.directory)
-        json.array("issues") { json in
-            for issue in issues { json.value(issue.kind.rawValue) }
-        }
-        guard let observed = replica.observed else {
-            let absence = replica.absence.map(ReplicaStateName.init) ?? .gone
-            return json.field("state", (replica.server == nil ? .disconnected : absence).rawValue)
-        }
-        json.field("state", (observed.status.map { ReplicaStateName($0.phase) } ?? .open).rawValue)
-        json.field("witness", observed.isWitness)
-        json.field("size", observed.info.size)
-        json.field("files", observed.info.files)
-        if let size = observed.indexSize { json.field("indexSize", size) }
+        var entry = CatalogVolume.Replica(
+            node: url(of: replica), role: RoleName(replica.role),
+            issues: volume.issues(in: replica.directory).map { Reported($0.kind) },
+            state: ReplicaStateName(of: replica))
+        entry.grpcPort = replica.server?.address.grpcPort
+        entry.directory = directory?.path ?? ""
+        entry.dataCenter = directory?.dataCenter ?? ""
+        entry.rack = directory?.rack ?? ""
+        guard let observed = replica.observed else { return entry }
+        entry.witness = observed.isWitness
+        entry.size = observed.info.size
+        entry.files = observed.info.files
+        entry.indexSize = observed.indexSize
         if let base = observed.status?.base {
-            json.field("base", Encoding.name(of: base.id))
-            json.field("localSize", observed.localSize)
+            entry.base = Encoding.name(of: base.id)
+            entry.localSize = observed.localSize
         }
-        if let count = volume.note?.uniqueFiles(in: replica.directory, of: volume.set) {
-            json.field("uniqueFiles", count)
+        entry.uniqueFiles = volume.note?.uniqueFiles(in: replica.directory, of: volume.set)
+        return entry
+    }
+}
+
+extension ReplicaStateName {
+    fileprivate init(of replica: ReplicaSet.Replica) {
+        if let observed = replica.observed {
+            self = observed.status.map { ReplicaStateName($0.phase) } ?? .open
+        } else if replica.server == nil {
+            self = .disconnected
+        } else {
+            self = replica.absence.map { ReplicaStateName($0) } ?? .gone
         }
     }
 }

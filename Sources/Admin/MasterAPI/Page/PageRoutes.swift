@@ -20,7 +20,7 @@ struct PageRoutes {
         }
         Task(executorPreference: ListingExecutor.shared) {
             let peers = await survey.versions(core)
-            var reply = ClusterReport(core: core).reply(
+            var reply = ReportRoute(core: core).reply(
                 peers, isForwarded: request.hasHeader("x-weed-forwarded"),
                 pretty: !(request.query["pretty"] ?? "").isEmpty)
             if !showsCookies {

@@ -1,3 +1,4 @@
+import AdminDocuments
 import Allocation
 import Cluster
 import Log
@@ -127,5 +128,3 @@ struct RuleRoutes {
     }
 
 }
-
-extension RuleReport: JSONFields {}

@@ -1,4 +1,5 @@
 package import AdminClient
+import AdminDocuments
 package import ClusterClient
 package import Model
 import PeerCalls

@@ -1,4 +1,5 @@
 package import AdminClient
+package import AdminDocuments
 package import ClusterClient
 package import Model
 import PeerCalls
@@ -58,7 +59,6 @@ package struct RemoteTarget: RestoreTarget {
     package func placement(
         of info: VolumeInfo, excluding servers: [PeerAddress]
     ) async throws -> [PeerAddress] {
-        struct Placement: Decodable { var nodes: [String] }
         // A setting that is left empty would come from the rule of the default collection.
         let parameters = [
             ("replication", "\(info.replication)"), ("disk", DiskTypeName.shown(info.diskType)),
@@ -66,7 +66,7 @@ package struct RemoteTarget: RestoreTarget {
             ("exclude", servers.map(\.http).joined(separator: ",")),
         ]
         return try await cluster.client.ask(
-            Placement.self, "GET", "/vol/placement", parameters, retriesUnreachable: true
+            PlacementPlan.self, "GET", "/vol/placement", parameters, retriesUnreachable: true
         ).nodes.compactMap { PeerAddress(advertised: $0) }
     }
 
@@ -104,7 +104,7 @@ package struct RemoteTarget: RestoreTarget {
 
     package func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws {
         do throws(JobFailure) {
-            try await cluster.perform("replication", id, [("replication", "\(replication)")])
+            try await cluster.perform(.replication(replication), id)
         } catch {
             throw ClientFailure("its replication was not set: \(error.text)")
         }

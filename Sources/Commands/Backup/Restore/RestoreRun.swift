@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 package import ClusterClient
 package import Model
 import Needles

@@ -1,4 +1,5 @@
-package import AdminClient
+import AdminClient
+package import AdminDocuments
 package import ClusterClient
 package import Model
 package import ReplicaControl

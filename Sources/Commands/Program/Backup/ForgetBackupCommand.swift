@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import Backup
 import ClusterClient
 import ClusterCommands
@@ -35,16 +36,13 @@ struct ForgetBackupCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
-        struct Report: Decodable {
-            struct Entry: Decodable { var directory, volumes, collection: String? }
-            var backups: [Entry]?
-        }
         let name = Dictionary(
             uniqueKeysWithValues: BackupReporter.name(
                 directory: directory, scope: try scope.scope()))
         try AdminSession.reading(admin.masters) { cluster in
             await preview.ask(directory) {
-                let known = try await cluster.client.find(Report.self, at: "/cluster/report")?
+                let known = try await cluster.client.find(
+                    ClusterReport.self, at: "/cluster/report")?
                     .backups
                 let isKnown = (known ?? []).contains {
                     $0.directory == name["directory"] && $0.volumes == name["volumes"]

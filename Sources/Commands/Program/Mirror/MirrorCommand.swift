@@ -1,3 +1,4 @@
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Flags
@@ -118,7 +119,8 @@ enum MirrorCommand {
                 ["", $0.title] + ($0.reasons + [$0.remedy]).map { "  \($0)" }
             }
             admin.format.print(
-                lines.map(Terminal.line).joined(separator: "\n"), fields: status.write)
+                lines.map(Terminal.line).joined(separator: "\n"),
+                fields: MirrorSummary(status).write)
             guard status.state.role != .none else {
                 throw CommandFailure("\(site.name) is not part of a mirror")
             }
@@ -135,7 +137,7 @@ extension RemoteSite {
     /// Prints what a command has done, or as JSON, the status that has resulted.
     func print(_ text: String, as format: OutputFormat) throws(CommandFailure) {
         guard format == .json else { return Terminal.out(text) }
-        format.print(text, fields: try status().write)
+        format.print(text, fields: MirrorSummary(try status()).write)
     }
 }
 

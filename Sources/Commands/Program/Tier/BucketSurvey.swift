@@ -1,4 +1,5 @@
 import AdminClient
+import AdminDocuments
 import ClusterClient
 import CommandSupport
 import Model
@@ -14,11 +15,6 @@ struct BucketSurvey {
         var objects = 0
         var bytes: UInt64 = 0
         var state = State.unlisted
-    }
-
-    private struct Page: Decodable, Sendable {
-        struct Volume: Decodable { var usedEncodings, retiredEncodings: [String]? }
-        var volumes: [Volume]
     }
 
     private static let parallelDeletes = 16
@@ -63,7 +59,7 @@ struct BucketSurvey {
             var rows = rows
             for (index, folder) in rows.map(\.folder).enumerated() {
                 let volume = try await cluster.client.ask(
-                    Page.self, "GET", "/vol/replicas",
+                    CatalogPage.self, "GET", "/vol/replicas",
                     [("volumeId", "\(folder.volume)"), ("objects", "true")],
                     retriesUnreachable: true
                 ).volumes.first

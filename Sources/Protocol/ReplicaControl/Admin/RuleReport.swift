@@ -3,7 +3,7 @@ package import Model
 /// A rule with the state of its collections, as the masters' routes and `rules.json` hold it.
 package struct RuleReport: Sendable {
     /// One of the collections to which a rule applies.
-    package struct Collection: Sendable, Decodable, Equatable {
+    package struct Collection: Sendable, Codable, Equatable {
         package var name: String
         /// The bytes that count towards the quota.
         package var bytes: UInt64
@@ -22,7 +22,7 @@ package struct RuleReport: Sendable {
     }
 
     /// A pattern that has stopped applying, because a collection has got a rule of its own.
-    package struct ReplacedPattern: Sendable, Decodable {
+    package struct ReplacedPattern: Sendable, Codable {
         package let pattern: String
         /// The pattern's fields that the new rule lacks, as flags of `weed collection set`.
         package let lostFields: String
@@ -61,26 +61,9 @@ package struct RuleReport: Sendable {
         if rule.encodeAfter == .never { json.field("neverEncode", true) }
         if let text = rule[.shards] { json.field("shards", text) }
         if let seconds = rule.tierAfterSeconds { json.field("tierAfterSeconds", seconds) }
-        if let replacedPattern {
-            json.object("replacedPattern") {
-                $0.field("pattern", replacedPattern.pattern)
-                $0.field("lostFields", replacedPattern.lostFields)
-            }
-        }
+        if let replacedPattern { json.field("replacedPattern", document: replacedPattern) }
         if let warning { json.field("warning", warning) }
-        guard let collections else { return }
-        json.array("collections") { json in
-            for one in collections {
-                json.object {
-                    $0.field("name", one.name)
-                    $0.field("bytes", one.bytes)
-                    $0.field("overQuota", one.overQuota)
-                    $0.field("dueVolumes", one.dueVolumes)
-                    $0.field("dueBytes", one.dueBytes)
-                    if let obstacle = one.obstacle { $0.field("obstacle", obstacle) }
-                }
-            }
-        }
+        if let collections { json.field("collections", document: collections) }
     }
 
     /// Returns reports as an indented JSON array.

@@ -2,7 +2,7 @@ import Model
 
 /// The number of volumes whose replication setting asks for a certain number of copies, or that
 /// are erasure-coded with a certain ratio.
-package struct CopyCount: Sendable, Decodable {
+package struct CopyCount: Sendable, Codable {
     package let copies: Int
     package let volumes: Int
     /// The ratio of erasure-coded volumes, whose ``copies`` counts their thin replicas.

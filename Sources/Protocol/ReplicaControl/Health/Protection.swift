@@ -11,7 +11,7 @@ package enum FailureUnit: String, Sendable, CaseIterable {
 /// Health, repair, balancing, drains and listings all take their numbers from this type.
 package struct Protection: Sendable, Hashable, CustomStringConvertible {
     /// A number of losses for each ``FailureUnit``.
-    package struct Losses: Sendable, Hashable, Decodable {
+    package struct Losses: Sendable, Hashable, Codable {
         package let servers, hosts, racks, dataCenters: Int
 
         init(_ count: (FailureUnit) -> Int) {
@@ -30,12 +30,6 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
             }
         }
 
-        func write(to json: inout JSONWriter) {
-            json.field("servers", servers)
-            json.field("hosts", hosts)
-            json.field("racks", racks)
-            json.field("dataCenters", dataCenters)
-        }
     }
 
     /// The losses after which every file can be read.
@@ -113,11 +107,6 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         FailureUnit.allCases.filter { reads[$0] > 0 && changes[$0] == 0 }
     }
 
-    package func write(to json: inout JSONWriter) {
-        reads.write(to: &json)
-        json.object("withChanges", changes.write)
-    }
-
     /// The losses that are survived, as in `2 servers or 1 rack (reads only)`.
     package var description: String {
         guard servers > 0 else { return "no server" }
@@ -148,7 +137,7 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-extension Protection: Decodable {
+extension Protection: Codable {
     private enum Key: CodingKey { case withChanges }
 
     package init(from decoder: any Decoder) throws {
@@ -158,5 +147,11 @@ extension Protection: Decodable {
             Losses.self, forKey: .withChanges)
         self.reads = reads
         self.changes = changes ?? reads
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        try reads.encode(to: encoder)
+        var fields = encoder.container(keyedBy: Key.self)
+        try fields.encode(changes, forKey: .withChanges)
     }
 }

@@ -131,34 +131,4 @@ package struct MirrorStatus: Sendable {
                 + "such deletes are undone"
     }
 
-    package func write(to json: inout JSONWriter) {
-        json.field("role", state.role.rawValue)
-        json.field("generation", state.generation)
-        json.key("lagSeconds")
-        if let lagSeconds { json.value(lagSeconds) } else { json.null() }
-        json.field("maxLagSeconds", maxLagSeconds)
-        json.field("isBehind", state.role != .none && isBehind)
-        if let partner { json.field("peer", partner.masterList) }
-        json.field("pendingVolumeCount", findings.pendingCount)
-        json.field("pendingBytes", findings.pendingBytes)
-        if let seconds = findings.secondsLeft { json.field("secondsLeft", seconds) }
-        for (name, ids) in [
-            ("pendingVolumes", findings.pendingVolumes),
-            ("deletedVolumes", findings.deletedVolumes),
-            ("disputedVolumes", findings.disputedVolumes),
-            ("damagedVolumes", findings.damagedVolumes),
-        ] {
-            json.array(name) { json in for id in ids { json.value(id) } }
-        }
-        json.field("disputedFiles", findings.disputedFiles)
-        json.field("damagedFiles", findings.damagedFiles)
-        json.array("problems") { json in
-            for problem in findings.problems {
-                json.object {
-                    $0.field("kind", problem.kind.rawValue)
-                    $0.field("text", problem.text)
-                }
-            }
-        }
-    }
 }

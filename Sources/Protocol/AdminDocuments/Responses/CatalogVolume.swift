@@ -1,41 +1,55 @@
-package import ClusterClient
 package import Model
 package import ReplicaControl
 
 /// A volume's entry in the leader's catalog, which exists even if no replica is connected.
-package struct CatalogVolume: Sendable, Decodable {
-    package struct Replica: Sendable, Decodable {
+package struct CatalogVolume: Sendable, Codable {
+    package struct Replica: Sendable, Codable {
         package var node: String
-        package var role: Reported<RoleName>
-        package var state: Reported<ReplicaStateName>
+        package var grpcPort: Int?
         /// The path of the data directory on that server.
         package var directory: String?
-        package var grpcPort: Int?
-        /// The size in bytes and the file count; `nil` unless a server has the replica open.
-        package var size, files: UInt64?
+        package var dataCenter, rack: String?
+        package var role: Reported<RoleName>
+        package var issues: [Reported<VolumeIssue.Kind>]
+        package var state: Reported<ReplicaStateName>
         /// Whether the replica is a witness: a member activated since its server last opened it.
         package var witness: Bool?
-        var issues: [String]
+        /// The size in bytes and the file count; `nil` unless a server has the replica open.
+        package var size, files: UInt64?
+        package var indexSize: UInt64?
         /// The id of a thin replica's encoding.
-        var base: String?
-        var localSize, indexSize: UInt64?
+        package var base: String?
+        package var localSize: UInt64?
+        /// The number of files and deletes that the members lack, if a comparison has counted them.
+        package var uniqueFiles: UInt64?
+
+        package init(
+            node: String, role: RoleName, issues: [Reported<VolumeIssue.Kind>],
+            state: ReplicaStateName
+        ) {
+            self.node = node
+            self.role = Reported(role)
+            self.issues = issues
+            self.state = Reported(state)
+        }
 
         /// The size of the replica's own data file, which for a thin replica excludes the shards.
         package var diskSize: UInt64 { localSize ?? size ?? 0 }
 
         package var isOpen: Bool { size != nil }
 
-        package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+        package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains { $0 == issue } }
 
         package var address: PeerAddress? { PeerAddress(advertised: node, grpcPort: grpcPort) }
     }
 
-    /// A server with shards that SeaweedFS wrote.
-    struct UnconvertedHolder: Sendable, Decodable { var node: String }
+    /// The shards that SeaweedFS wrote, and that one server has.
+    package struct SeaweedFSShards: Sendable, Codable {
+        package var node: String
+        package var numbers: [Int]?
+        package var size: UInt64?
 
-    fileprivate struct Page: Sendable, Decodable {
-        var volumes: [CatalogVolume]
-        var next: VolumeID?
+        package init(node: String) { self.node = node }
     }
 
     package var volume: VolumeID
@@ -43,24 +57,47 @@ package struct CatalogVolume: Sendable, Decodable {
     package var stage: Reported<StageName>
     package var mode: Reported<ModeName>
     package var epoch: UInt64?
-    var issues: [String]
+    package var healthy: Bool?
+    package var issues: [Reported<VolumeIssue.Kind>]
+    package var seaweedFSShards: [SeaweedFSShards]?
+    /// The losses that the volume survives; `nil` from an earlier release.
+    package var survives: Protection?
+    package var isFull, isNearlyFull: Bool?
+    /// `true` if the volume depends on the object store.
+    package var isTiered: Bool?
+    /// The loss that an encoded volume must survive; `nil` from an earlier release.
+    package var failureDomain: String?
+    /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
+    package var ratio: String?
+    /// The replication setting that an encoded volume had before, and gets back when it is decoded.
+    package var decodedReplication: String?
+    package var encodings: [ListedEncoding]?
+    /// The reason why the volume is in compatibility mode.
+    package var compatibility: String?
     /// The reason why a job that the volume needs cannot start.
-    var obstacle: String?
+    package var obstacle: String?
     /// The id of the job that is working on the volume.
     package var job: Int?
     package var replicas: [Replica]
-    /// The numbers of data and parity shards, such as `10+4`; `nil` unless the volume is encoded.
-    package var ratio: String?
-    /// `true` if the volume depends on the object store.
-    package var isTiered: Bool?
-    /// The replication setting that an encoded volume had before, and gets back when it is decoded.
-    package var decodedReplication: String?
-    /// What an encoded volume must survive, and what any volume does; `nil` from an earlier release.
-    package var failureDomain: String?
-    package var survives: Protection?
-    var isFull, isNearlyFull: Bool?
-    package var encodings: [ListedEncoding]?
-    var seaweedFSShards: [UnconvertedHolder]?
+    /// The encodings whose objects are needed, and those whose objects may be deleted.
+    ///
+    /// The leader sends both only if the request has `objects=true`.
+    package var usedEncodings, retiredEncodings: [String]?
+
+    package init(
+        volume: VolumeID, collection: String, replication: String, ttl: String, diskType: String,
+        stage: StageName, mode: ModeName, issues: [Reported<VolumeIssue.Kind>], replicas: [Replica]
+    ) {
+        self.volume = volume
+        self.collection = collection
+        self.replication = replication
+        self.ttl = ttl
+        self.diskType = diskType
+        self.stage = Reported(stage)
+        self.mode = Reported(mode)
+        self.issues = issues
+        self.replicas = replicas
+    }
 
     /// Whether the volume is erasure-coded or tiered.
     package var hasBase: Bool { ratio != nil || isTiered == true }
@@ -127,69 +164,10 @@ package struct CatalogVolume: Sendable, Decodable {
             ttl: (try? TimeToLive(parsing: ttl)) ?? .none, diskType: diskType)
     }
 
-    package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains(issue.rawValue) }
+    package func has(_ issue: VolumeIssue.Kind) -> Bool { issues.contains { $0 == issue } }
 
     /// Returns the first replica on `node`, whatever its role.
     package func replica(on node: PeerAddress) -> Replica? {
         replicas.first { $0.node == node.http }
     }
-}
-
-extension ClusterClient {
-    /// Fetches all catalog entries that match the query parameters of `/vol/replicas`.
-    package func catalog(_ parameters: [(String, String)]) async throws(ClientFailure)
-        -> [CatalogVolume]
-    {
-        var volumes = [CatalogVolume]()
-        var next = VolumeID?(0)
-        while let first = next {
-            let page = try await ask(
-                CatalogVolume.Page.self, "GET", "/vol/replicas",
-                parameters + [("from", "\(first)")],
-                retriesUnreachable: true)
-            volumes += page.volumes
-            next = page.next
-        }
-        return volumes
-    }
-
-    /// Fetches the volumes with any of these health issues, optionally only those on `node`.
-    package func catalog(with issues: [VolumeIssue.Kind], on node: PeerAddress? = nil)
-        async throws(ClientFailure) -> [CatalogVolume]
-    {
-        let names = issues.map(\.rawValue).joined(separator: ",")
-        return try await catalog([("issue", names)] + (node.map { [("node", $0.http)] } ?? []))
-    }
-
-    package func catalogVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume? {
-        try await catalog([("volumeId", "\(id)")]).first
-    }
-
-    /// Fetches the volumes that have shards, including those that are not in the catalog.
-    package func volumesWithShards(_ id: VolumeID? = nil) async throws(ClientFailure)
-        -> [CatalogVolume]
-    {
-        // A leader of release 0.2 ignores the filter.
-        try await catalog([("encoded", "true")] + (id.map { [("volumeId", "\($0)")] } ?? []))
-            .filter { $0.encodings != nil || $0.seaweedFSShards != nil }
-    }
-
-    /// Throws if the volume's files are only in SeaweedFS's shards.
-    package func checkConverted(_ id: VolumeID) async throws(ClientFailure) {
-        if try await volumesWithShards(id).contains(where: \.isUnconverted) {
-            throw ClientFailure.unconverted(id)
-        }
-    }
-
-    package func requireVolume(_ id: VolumeID) async throws(ClientFailure) -> CatalogVolume {
-        if let volume = try await catalogVolume(id) { return volume }
-        try await checkConverted(id)
-        throw ClientFailure.unknownVolume
-    }
-}
-
-extension ClientFailure {
-    /// The failure for a volume that is not in the catalog.
-    package static let unknownVolume = ClientFailure(
-        "not on any connected server; see `weed volume list`")
 }

@@ -1,90 +1,16 @@
+import AdminDocuments
 import CommandSupport
 import Model
 import Platform
 import ReplicaControl
 
-/// A master's health report, from `/cluster/report`.
-///
-/// The optional fields are absent without a leader, and in the reports of earlier releases.
-struct ClusterReport: Decodable {
-    struct HealthIssue: Decodable {
-        var title: String
-        var seconds: Int64?
-        var reasons: [String]
-        var remedy: String
-        /// The issue's effect on stored files, or `note` if the issue requires no action.
-        var effect: String?
-        var isNote: Bool { effect == "note" }
-    }
-    struct Master: Decodable {
-        var address: String
-        var role: String
-        var behind: UInt64?
-        var state: String?
-        var version: String?
-
-        var isDown: Bool { state.flatMap(NodeState.init)?.isUp == false }
-    }
-    struct Server: Decodable {
-        var address: String
-        var dataCenter: String
-        var rack: String
-        var volumes: Int
-        var shards: Int?
-        var maxVolumes: Int
-        var diskBytes: UInt64
-        var freeBytes: UInt64
-        /// When the server's least recently scrubbed volume was verified, in Unix seconds.
-        var scrubbedAt: Int64?
-        var state: String?
-        var version: String?
-    }
-    struct UsableSpace: Decodable {
-        var replication: String
-        var diskType: String
-        var bytes: UInt64
-    }
-
-    /// A server in the catalog that is disconnected, or has disconnected directories.
-    struct AbsentServer: Decodable {
-        var address: String
-        var directories: [String]
-        var isRunning: Bool?
-        var replicas: Int
-        var lastSeen: Int64?
-    }
-
-    struct Site: Decodable {
-        var role: String
-        var lagSeconds: Double?
-    }
-
-    struct Backup: Decodable {
-        var directory: String
-        var volumes, collection: String?
-        var ageSeconds: Int64?
-    }
-
-    var isLeader: Bool
-    var troubles: [HealthIssue]
-    var masters: [Master]
-    var volumes: Int?
-    var servers: [Server]?
-    var absentServers: [AbsentServer]?
-    var serversUp: Int?
-    var serversDown: Int?
-    var copies: [CopyCount]?
-    var encodedSurvive: Protection?
-    var freeBytes: UInt64?
-    var usable: [UsableSpace]?
-    var mirror: Site?
-    var lastBackup: Backup?
-    var backups: [Backup]?
-
+/// The output of `weed cluster status`.
+extension ClusterReport {
     /// Formats a Unix time as an age, or returns an empty string for `nil`.
-    private static func ago(_ time: Int64?) -> String {
+    private static func ago(_ time: UInt64?) -> String {
         guard let time else { return "" }
-        return "\(Quantity.time(max(0, Int64(clamping: WallClock.seconds) - max(0, time)))) ago"
+        return
+            "\(Quantity.time(max(0, Int64(clamping: WallClock.seconds) - Int64(clamping: time)))) ago"
     }
 
     /// The human-readable report.
@@ -107,9 +33,6 @@ struct ClusterReport: Decodable {
         return parts.filter { !$0.isEmpty }.joined(separator: "\n\n")
     }
 
-    /// Whether the cluster is healthy, which only the leader can tell.
-    var isHealthy: Bool { (isLeader || volumes != nil) && troubles.allSatisfy(\.isNote) }
-
     private var totals: [String] {
         func count(up: Int, down: Int) -> String {
             "\(up) of \(up + down) up" + (down > 0 ? ", \(down) down" : "")
@@ -126,13 +49,13 @@ struct ClusterReport: Decodable {
         }
         if let mirror {
             var status = MirrorStatus()
-            status.lag = mirror.lagSeconds.map { .seconds($0) }
+            status.lag = mirror.lagSeconds?.seconds.map { .seconds($0) }
             lines.append("Mirror:          \(mirror.role), lag \(status.lagText)")
         }
         if let lastBackup, let age = lastBackup.ageSeconds {
             let isWhole = lastBackup.volumes == nil && lastBackup.collection == nil
             lines.append(
-                "Last backup:     \(Quantity.time(age)) ago, to \(lastBackup.directory)"
+                "Last backup:     \(Quantity.time(Int64(clamping: age))) ago, to \(lastBackup.directory)"
                     + (isWhole ? "" : ", of some volumes only"))
         } else if backups != nil {
             lines.append("Last backup:     none is complete")
@@ -156,8 +79,8 @@ struct ClusterReport: Decodable {
     }
 
     /// Returns the label of a state; one from a later release is shown as it was sent.
-    private static func label(_ state: String?) -> String {
-        state.flatMap(NodeState.init)?.label ?? state ?? "unknown"
+    private static func label(_ state: Reported<NodeState>?) -> String {
+        state?.name?.label ?? state?.description ?? "unknown"
     }
 
     private var masterTable: TextTable {
