@@ -35,20 +35,16 @@ extension VolumeAdmin.Delete {
     static func submitRemoval(
         of id: VolumeID, on node: PeerAddress, _ isConfirmed: Bool, _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
-        let listed = try await cluster.client.catalogVolume(id)
-        guard let volume = listed, let own = volume.replica(on: node) else {
-            return try await submitDiscard(of: id, listed, on: node, isConfirmed, cluster)
-        }
-        guard
-            volume.isDeleted
-                || volume.replicas.contains(where: { $0.isOpen && $0.node != own.node })
-        else {
+        var objection: String?
+        switch ReplicaRemoval(of: try await cluster.client.catalogVolume(id), on: node) {
+        case .unlisted(let absence):
+            return try await submitDiscard(of: id, absence, on: node, isConfirmed, cluster)
+        case .lastReplica:
             throw CommandFailure(
                 "not deleted: it is the last replica; omit -node to delete the volume and its files"
             )
+        case .possible(let found): objection = found
         }
-        var objection =
-            own.role == .member && own.isOpen && !volume.isDeleted ? volume.absence : nil
         do throws(JobFailure) {
             if let objection { throw JobFailure(objection, isRefusal: true) }
             try await cluster.remove(id, on: node, isForced: false)
@@ -73,14 +69,9 @@ extension VolumeAdmin.Delete {
     ///
     /// Throws unless `isConfirmed` (`-yes`) is set.
     private static func submitDiscard(
-        of id: VolumeID, _ volume: CatalogVolume?, on node: PeerAddress, _ isConfirmed: Bool,
+        of id: VolumeID, _ absence: String, on node: PeerAddress, _ isConfirmed: Bool,
         _ cluster: AdminSession
     ) async throws(CommandFailure) -> String {
-        let absence =
-            volume.map {
-                "volume \(id) is not on \(node.http), but on "
-                    + $0.replicas.map(\.node).joined(separator: ", ")
-            } ?? "not on any connected server"
         guard isConfirmed else {
             throw CommandFailure(
                 "\(absence); pass -yes to delete a replica that \(node.http) cannot open")

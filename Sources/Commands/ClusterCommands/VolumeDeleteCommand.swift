@@ -62,35 +62,41 @@ extension VolumeAdmin {
                                 "would be deleted (\(volume.contents))"
                             }
                         }
-                        let others = volume.replicas.map(\.node).filter { $0 != node }
-                        if isConfirmed, others.count == volume.replicas.count {
-                            let row =
-                                try await cluster.hasJobs()
-                                ? cluster.client.catalogVolume(volume.id) : nil
-                            let request: OperatorRequest =
-                                row?.replica(on: node) == nil
-                                ? .discard(node: node.http)
-                                : .remove(node: node.http, isForced: true)
-                            return try await cluster.planned(.job(request, volume.id)) { _ in
-                                "would lose any stale or unopened replica on \(node.http)"
-                            }
-                        }
-                        _ = try volume.replicas(on: node)
-                        guard !others.isEmpty else {
-                            throw CommandFailure("it is the last replica")
-                        }
-                        if let absence = volume.absence, !isConfirmed {
-                            throw CommandFailure("\(absence); pass -yes to delete it anyway")
-                        }
-                        return try await cluster.planned(
-                            .job(.remove(node: node.http, isForced: isConfirmed), volume.id)
-                        ) { _ in
-                            "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
-                                + (isConfirmed ? "" : ", if every file is verified there")
-                        }
+                        return try await previewRemoval(of: volume, on: node, cluster)
                     }
                 }
             }
+        }
+
+        private func previewRemoval(
+            of volume: ListedVolume, on node: PeerAddress, _ cluster: AdminSession
+        ) async throws(CommandFailure) -> String {
+            let removal =
+                if try await cluster.hasJobs() {
+                    ReplicaRemoval(of: try await cluster.client.catalogVolume(volume.id), on: node)
+                } else {
+                    ReplicaRemoval(listed: volume, on: node)
+                }
+            let request: OperatorRequest
+            switch removal {
+            case .unlisted(let absence):
+                guard isConfirmed else { throw CommandFailure(absence) }
+                request = .discard(node: node.http)
+            case .lastReplica: throw CommandFailure("it is the last replica")
+            case .possible(let objection):
+                if let objection, !isConfirmed {
+                    throw CommandFailure("\(objection); pass -yes to delete it anyway")
+                }
+                request = .remove(node: node.http, isForced: isConfirmed)
+            }
+            let others = volume.replicas.map(\.node).filter { $0 != node }
+            let isCurrent = others.count < volume.replicas.count
+            let line =
+                isConfirmed && !isCurrent
+                ? "would lose any stale or unopened replica on \(node.http)"
+                : "would be deleted on \(node.http) and kept on \(others.map(\.http).listed())"
+                    + (isConfirmed ? "" : ", if every file is verified there")
+            return try await cluster.planned(.job(request, volume.id)) { _ in line }
         }
 
         func run() throws {

@@ -11,7 +11,8 @@ enum IndexCommand {
     static let command = Command(
         "index", "Inspect the index of a volume without modifying it, even while its server runs.",
         commands: [
-            Stats.command, IndexList.command, Get.command, Verify.command, IndexExport.command,
+            Inspect.statsCommand, IndexList.command, Get.command, Inspect.verifyCommand,
+            IndexExport.command,
         ])
 
     /// Returns the failure to report for `count` index problems, or `nil` if there are none.
@@ -24,16 +25,23 @@ enum IndexCommand {
         )
     }
 
-    /// `weed index stats`.
-    struct Stats: Runnable {
-        static let command = Command(
+    /// `weed index stats` and `weed index verify`, which report on each selected volume.
+    struct Inspect: Runnable {
+        static let statsCommand = Command(
             "stats", "Count the files and bytes of a volume, or of each volume in a directory.",
-            Stats.init)
+            { Inspect(.stats, $0) })
+        static let verifyCommand = Command(
+            "verify", "Verify the index against the data file; exit with 1 on a mismatch.",
+            { Inspect(.verify, $0) })
 
+        enum Kind { case stats, verify }
+
+        let kind: Kind
         private(set) var selection: VolumeSelection
         let output: OutputFormat
 
-        init(_ flags: FlagReader) {
+        init(_ kind: Kind, _ flags: FlagReader) {
+            self.kind = kind
             selection = VolumeSelection(flags)
             output = OutputFormat(flags)
             selection.numbers.readArguments(flags)
@@ -44,8 +52,28 @@ enum IndexCommand {
         func run() throws {
             try selection.report(on: selection.volumes(), as: output) {
                 volume throws(NeedleError) in
-                result(try volume.inspector().statistics(), volume)
+                switch kind {
+                case .stats: result(try volume.inspector().statistics(), volume)
+                case .verify: try verify(volume)
+                }
             }
+        }
+
+        private func verify(_ volume: VolumeOnDisk) throws(NeedleError) -> VolumeResult {
+            let found = try volume.inspector().verify()
+            let label = selection.volumeID == nil ? "volume \(volume.name): " : ""
+            return VolumeResult(
+                text:
+                    "\(label)\(found.records) records read, \(found.entries) entries compared",
+                fields: { json in
+                    json.field("records", found.records)
+                    json.field("entries", found.entries)
+                    json.field("problemCount", found.problemCount)
+                    json.array("problems") { json in
+                        for problem in found.problems { json.value(PathText.shown(problem)) }
+                    }
+                }, notes: found.problems.map { label + $0 },
+                failure: IndexCommand.failure(problems: found.problemCount, volume))
         }
 
         private func result(
@@ -156,43 +184,6 @@ enum IndexCommand {
         }
     }
 
-    /// `weed index verify`.
-    struct Verify: Runnable {
-        static let command = Command(
-            "verify", "Verify the index against the data file; exit with 1 on a mismatch.",
-            Verify.init)
-
-        private(set) var selection: VolumeSelection
-        let output: OutputFormat
-
-        init(_ flags: FlagReader) {
-            selection = VolumeSelection(flags)
-            output = OutputFormat(flags)
-            selection.numbers.readArguments(flags)
-        }
-
-        func check() throws { try selection.check() }
-
-        func run() throws {
-            try selection.report(on: selection.volumes(), as: output) {
-                volume throws(NeedleError) in
-                let found = try volume.inspector().verify()
-                let label = selection.volumeID == nil ? "volume \(volume.name): " : ""
-                return VolumeResult(
-                    text:
-                        "\(label)\(found.records) records read, \(found.entries) entries compared",
-                    fields: { json in
-                        json.field("records", found.records)
-                        json.field("entries", found.entries)
-                        json.field("problemCount", found.problemCount)
-                        json.array("problems") { json in
-                            for problem in found.problems { json.value(PathText.shown(problem)) }
-                        }
-                    }, notes: found.problems.map { label + $0 },
-                    failure: IndexCommand.failure(problems: found.problemCount, volume))
-            }
-        }
-    }
 }
 
 extension VolumeSelection {

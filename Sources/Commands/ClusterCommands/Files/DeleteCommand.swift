@@ -33,11 +33,8 @@ struct DeleteCommand: Previewable {
     /// The maximum number of concurrent deletes.
     static let parallelFiles = 4
 
-    /// The result of deleting one file.
-    private struct Outcome: Sendable {
-        let fid: String
-        let result: Result<Int, ClusterError>
-    }
+    /// The result of deleting one file, which on success is its size.
+    private typealias Outcome = FileOutcome<Int>
 
     /// Returns the reason for each of the files' volumes that rejects deletes.
     private func obstacles(_ fids: [String]) -> [VolumeID: String] {
@@ -101,17 +98,14 @@ struct DeleteCommand: Previewable {
             }
             return outcomes
         }
-        if format == .json { Terminal.out(DeleteCommand.json(outcomes)) }
+        if format == .json { Terminal.out(Outcome.json(outcomes, successKey: "size")) }
         for outcome in outcomes where format == .text {
             switch outcome.result {
             case .success(let size): Terminal.out("\(outcome.fid) deleted, \(size) bytes")
             case .failure(let error): Terminal.error("weed: \(error)")
             }
         }
-        let failed = outcomes.count { if case .failure = $0.result { true } else { false } }
-        guard failed == 0 else {
-            throw CommandFailure("\(failed) of \(fids.count) files were not deleted; see above")
-        }
+        try Outcome.requireSuccess(outcomes, "deleted")
     }
 
     private static func delete(_ fid: String, _ client: ClusterClient) async -> Outcome {
@@ -123,19 +117,4 @@ struct DeleteCommand: Previewable {
         }
     }
 
-    private static func json(_ outcomes: [Outcome]) -> String {
-        var json = JSONWriter()
-        json.array { list in
-            for outcome in outcomes {
-                list.object {
-                    $0.field("fid", outcome.fid)
-                    switch outcome.result {
-                    case .success(let size): $0.field("size", size)
-                    case .failure(let error): $0.field("error", error.description)
-                    }
-                }
-            }
-        }
-        return json.text
-    }
 }

@@ -65,7 +65,8 @@ struct DownloadCommand: Previewable {
         return ids
     }
 
-    private typealias Outcome = (fid: String, result: Result<String, ClusterError>)
+    /// The result of downloading one file, which on success is its path.
+    private typealias Outcome = FileOutcome<String>
 
     var makesCopies: Bool { true }
 
@@ -106,7 +107,9 @@ struct DownloadCommand: Previewable {
             try await Downloader(cluster: $0, directory: dir, progress: bar).fetch(
                 fids[0], to: target)
         }
-        if format == .json { Terminal.out(DownloadCommand.json([(fids[0], .success(target))])) }
+        if format == .json {
+            Terminal.out(DownloadCommand.json([Outcome(fid: fids[0], result: .success(target))]))
+        }
     }
 
     private func downloadTree(_ list: String) throws {
@@ -121,7 +124,9 @@ struct DownloadCommand: Previewable {
                 guard format == .json else { return }
                 Terminal.out(
                     DownloadCommand.json([
-                        (file.fid, failure.map { .failure($0) } ?? .success(file.path))
+                        Outcome(
+                            fid: file.fid,
+                            result: failure.map { .failure($0) } ?? .success(file.path))
                     ]))
             }.run(parallel: transfer.parallel)
         }
@@ -148,7 +153,7 @@ struct DownloadCommand: Previewable {
             var outcomes: [Outcome] = []
             await OrderedWork.run(fids, parallel: transfer.parallel) { fid -> Outcome in
                 let result = await downloader.fetch(fid)
-                return (fid, result)
+                return Outcome(fid: fid, result: result)
             } deliver: { outcome in
                 if !countsBytes { bar.advance() }
                 if case .failure(let error) = outcome.result { Terminal.error("weed: \(error)") }
@@ -157,25 +162,10 @@ struct DownloadCommand: Previewable {
             return outcomes
         }
         if format == .json { Terminal.out(DownloadCommand.json(outcomes)) }
-        let failed = outcomes.count { if case .failure = $0.result { true } else { false } }
-        guard failed == 0 else {
-            throw CommandFailure("\(failed) of \(fids.count) files were not downloaded; see above")
-        }
+        try Outcome.requireSuccess(outcomes, "downloaded")
     }
 
     private static func json(_ outcomes: [Outcome]) -> String {
-        var json = JSONWriter()
-        json.array { list in
-            for outcome in outcomes {
-                list.object {
-                    $0.field("fid", outcome.fid)
-                    switch outcome.result {
-                    case .success(let path): $0.field("path", path)
-                    case .failure(let error): $0.field("error", error.description)
-                    }
-                }
-            }
-        }
-        return json.text
+        Outcome.json(outcomes, successKey: "path")
     }
 }
