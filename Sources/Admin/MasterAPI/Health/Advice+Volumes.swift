@@ -161,9 +161,7 @@ extension Advice {
         } else {
             remedy += "Automatic repair is disabled (-repairAfterSeconds=0)."
         }
-        let repaired = view.scheduler.running.values.filter {
-            [.repair, .rejoin].contains($0.kind)
-        }
+        let repaired = view.scheduler.running.values.filter(\.kind.isRepair)
         if !repaired.isEmpty {
             remedy += " Now repairing volume \(repaired.map(\.volume).sorted().listed(8))."
         }
