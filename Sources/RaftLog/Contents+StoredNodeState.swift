@@ -3,9 +3,11 @@ import LMDB
 
 // Reads and writes the node's cluster identity and its bootstrap phase.
 extension Contents {
+    /// Reads the phase and the identity, and checks that they agree.
     func nodeState(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> StoredNodeState {
+        // The record has one byte for the phase, and eight for the index of the node's removal.
         let fields = try required(.phase, count: 9...9, txn, &refuse)
         guard let phase = Phase(rawValue: fields[0]) else {
             throw refuse(damage("meta record phase", "1 to 5", "\(fields[0])"))
@@ -22,6 +24,8 @@ extension Contents {
             removedAt: phase == .removed ? fields.number(at: 1) : nil)
     }
 
+    /// Reads the cluster's id and recovery number, or returns `nil` if the node belongs to no
+    /// cluster.
     func identity(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> ClusterIdentity? {
@@ -46,6 +50,7 @@ extension Contents {
         try put(.recoveryNumber, recoveryNumber, txn)
     }
 
+    /// Returns the error for a record that does not hold what is expected.
     func damage(_ record: String, _ expected: String, _ found: String) -> RaftLogError {
         .damaged(path: path, record: record, expected: expected, found: found)
     }

@@ -31,6 +31,7 @@ extension Contents {
         try inspect { (txn, refuse) throws(LMDBError) in try image(txn, &refuse) }
     }
 
+    /// Like ``image()``, within the caller's transaction.
     func image(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> LogImage {
@@ -80,6 +81,10 @@ extension Contents {
         }
     }
 
+    /// Reads the log's entries, and checks that each follows the one before it in index, checksum
+    /// and term.
+    ///
+    /// `link` describes the entry before the first at the start, and the last entry at the end.
     private func chain(
         from link: inout Schema.Link, _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> [Entry] {
@@ -146,6 +151,8 @@ extension Contents {
         }
     }
 
+    /// Checks that the snapshot ends at an entry of the log, with that entry's term, and belongs to
+    /// this cluster.
     private func check(
         _ snapshot: Snapshot, _ image: LogImage, _ start: Schema.Start, _ last: Schema.Link,
         _ nodeState: StoredNodeState, _ refuse: inout ErrorCarrier

@@ -35,6 +35,8 @@ extension Contents {
         return tail.nodeState
     }
 
+    /// Writes one batch: its snapshot, its truncation, its entries and its hard state, in this
+    /// order.
     private func apply(
         _ batch: PersistBatch, to tail: inout Tail, of node: NodeID,
         _ txn: borrowing WriteTransaction, _ refuse: inout ErrorCarrier
@@ -100,6 +102,7 @@ extension Contents {
         }
     }
 
+    /// Writes the entry that follows `link`, and advances `link` to it.
     func append(
         _ entry: Entry, after link: inout Schema.Link, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
@@ -116,6 +119,8 @@ extension Contents {
         link = Schema.Link(index: entry.index, term: entry.term, crc: crc)
     }
 
+    /// Removes the entries from `index` on, unless one of them is committed or part of the
+    /// snapshot.
     private func truncate(
         from index: LogIndex, commit: LogIndex, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier
@@ -132,6 +137,8 @@ extension Contents {
         for index in (index...last).reversed() { try txn.delete(index, in: tables.log) }
     }
 
+    /// Throws unless `new` may follow `old`: the term and the commit index never fall, and a term
+    /// has one vote.
     private func check(
         _ new: HardState, after old: HardState, last: LogIndex, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) {
@@ -152,6 +159,8 @@ extension Contents {
 
 // Snapshots.
 extension Contents {
+    /// Stores a snapshot from the leader, and clears the log unless it contains the snapshot's last
+    /// entry.
     private func install(
         _ snapshot: Snapshot, _ tail: Tail, _ txn: borrowing WriteTransaction,
         _ refuse: inout ErrorCarrier

@@ -60,6 +60,8 @@ struct Contents {
 
 // The records of the `meta` and `sm` (state machine) tables.
 extension Contents {
+    /// Returns the payload of a meta record, or `nil` if there is none; `count` is its allowed
+    /// length in bytes.
     func fields(
         _ name: Schema.Meta, count: ClosedRange<Int>, _ txn: borrowing ReadTransaction,
         _ refuse: inout ErrorCarrier
@@ -73,6 +75,7 @@ extension Contents {
         }
     }
 
+    /// Returns the payload of a meta record whose absence is damage.
     func required(
         _ name: Schema.Meta, count: ClosedRange<Int>, _ txn: borrowing ReadTransaction,
         _ refuse: inout ErrorCarrier
@@ -124,6 +127,7 @@ extension Contents {
         try put(.hardState, fields, txn)
     }
 
+    /// Reads where the log begins, with the term and checksum of the compacted entry before that.
     func start(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Schema.Start {
@@ -143,6 +147,7 @@ extension Contents {
         try put(.firstIndex, fields, txn)
     }
 
+    /// Reads the snapshot with all its pages.
     func snapshot(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> Snapshot? {
@@ -151,6 +156,7 @@ extension Contents {
         return record.snapshot
     }
 
+    /// Reads the snapshot without its pages, and the references to those.
     func snapshotRecord(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> (snapshot: Snapshot, pages: [PageReference])? {

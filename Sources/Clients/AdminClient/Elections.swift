@@ -1,9 +1,10 @@
 package import ClusterClient
 import Model
 
-/// The requests of a long or unattended command, which must outlast an election.
+/// Requests for long-running or unattended commands, which must survive an election.
 extension AdminSession {
-    /// How often a request may fail while there is a leader, which may just have been elected.
+    /// How often a request may fail although a leader responds, since that one may just have been
+    /// elected.
     private static let attemptsWithLeader = 3
 
     /// Runs `body`, which must be safe to repeat, and repeats it if it fails around an election.
@@ -27,7 +28,8 @@ extension AdminSession {
         }
     }
 
-    /// Returns whether the leader itself responds, since followers go on naming a dead one.
+    /// Returns whether the leader itself responds; asking a follower is not enough, because it goes
+    /// on naming a dead leader.
     private func hasLeader() async -> Bool {
         guard let leader = try? await client.findLeader() else { return false }
         return (try? await client.asking(only: leader).findLeader()) != nil
@@ -52,7 +54,8 @@ extension AdminSession {
 }
 
 extension MasterList {
-    /// Adds the peers of a single master, so that a command can go on when that one fails.
+    /// Returns the list with the peers of its only master added, so that a command can go on when
+    /// that one fails.
     package func withPeers() -> MasterList {
         guard masters.count == 1,
             let peers = (try? MasterStatus.ask(self, within: .seconds(5)))?.values.first?.peers

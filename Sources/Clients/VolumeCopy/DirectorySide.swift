@@ -2,7 +2,8 @@ package import ClusterClient
 package import Model
 import Needles
 
-/// A side that reads a volume server's directories directly, even while the server is running.
+/// One side of `weed compare` that reads a volume server's directories directly, even while the
+/// server is running.
 package struct DirectorySide: ComparedSide {
     package let directories: [String]
     /// The directory of the indexes, if they are not stored with the data.
@@ -72,6 +73,8 @@ package struct DirectorySide: ComparedSide {
         }
     }
 
+    /// Returns what the listing says; it was read from the records themselves, so there is nothing
+    /// more to ask.
     package func stat(
         _ key: NeedleKey, in volume: VolumeName, listed: FileListing.Entry?,
         _ progress: ComparisonProgress

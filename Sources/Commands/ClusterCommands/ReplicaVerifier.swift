@@ -8,7 +8,8 @@ import WireMessages
 
 /// Has servers verify their replicas, and follows those that move meanwhile.
 ///
-/// Verifying a cluster takes hours, during which rules, balancing and expiry go on.
+/// Verifying a cluster takes hours, during which rules, balancing and expiry go on. A replica that
+/// fails is therefore looked up again, and tried in the next round wherever it is then.
 struct ReplicaVerifier {
     typealias Finding = VolumeAdmin.Verify.Finding
     typealias Replica = ListedVolume.Replica
@@ -50,7 +51,8 @@ struct ReplicaVerifier {
         return findings
     }
 
-    /// Verifies the replicas of one server, which takes one at a time.
+    /// Verifies the replicas of one server, one at a time, and returns those to try again at
+    /// another place.
     private func verifyInTurn(_ replicas: [Replica], round: Int) async -> (
         findings: [Finding], moved: [Replica]
     ) {
@@ -60,6 +62,7 @@ struct ReplicaVerifier {
             // The progress has counted the replica at its first place.
             let id = replica.info.id
             let node = replica.node
+            // The progress counts a replica only in the first round.
             let bytes = round == 1 ? replica.info.size : 0
             let watcher = Task { await watch(id, on: node, of: bytes) }
             var finding = Finding(volume: id, node: node.http)
@@ -86,7 +89,10 @@ struct ReplicaVerifier {
         return (findings, moved)
     }
 
-    /// Returns where a volume is now, or `nil` if no move or deletion can explain a failed replica.
+    /// Returns the replicas to verify instead of one that has failed.
+    ///
+    /// The list is empty if the volume was deleted. It is `nil` if neither that nor a move explains
+    /// the failure, which then counts.
     private func placesToTry(after failed: Replica, isFirst: Bool) async -> [Replica]? {
         guard
             let inventory = try? await cluster.inventory(
@@ -110,7 +116,8 @@ struct ReplicaVerifier {
         return (response.totalFiles, response.problems(fallback: "volume \(id) is damaged"))
     }
 
-    /// Shows how far a server is with a replica until the task is cancelled, and returns that.
+    /// Shows a server's progress with a replica until the task is cancelled, and returns the bytes
+    /// shown.
     private func watch(_ id: VolumeID, on node: PeerAddress, of bytes: UInt64) async -> UInt64 {
         var shown: UInt64 = 0
         while Terminal.showsStatus, (try? await Task.sleep(for: .seconds(1))) != nil {

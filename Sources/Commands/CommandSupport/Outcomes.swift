@@ -7,6 +7,8 @@ import Synchronization
 
 /// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 package final class Outcomes: Sendable {
+    /// The result for one volume; `node` is set if the result concerns only the replica on that
+    /// server.
     private struct Item {
         var volume: VolumeID
         var node: String?

@@ -4,7 +4,8 @@ import Log
 package enum Version {
     package static let text = "0.5.0"
 
-    /// What a debug build says about itself, so that nobody measures or deploys it; else `nil`.
+    /// The warning that a debug build prints, so that nobody measures or deploys it; `nil` in a
+    /// release build.
     package static var debugNotice: String? {
         #if DEBUG
             "this build is unoptimized and several times slower; tools/build makes the fast one"
@@ -18,7 +19,7 @@ package enum Version {
         if let debugNotice { Terminal.error("weed: warning: \(debugNotice)", .warning) }
     }
 
-    /// Operating system and processor.
+    /// The operating system and the processor.
     package static var platform: String {
         #if arch(x86_64)
             "linux amd64"

@@ -85,6 +85,7 @@ struct CompactCommand: Previewable {
         }
     }
 
+    /// Describes one volume's compaction, as text and as JSON.
     private func result(_ report: OfflineCompaction.Report, _ volume: VolumeOnDisk) -> VolumeResult
     {
         VolumeResult(

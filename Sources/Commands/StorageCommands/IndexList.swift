@@ -36,6 +36,8 @@ struct IndexList: Runnable {
 
     func check() throws { try target.selection.check() }
 
+    /// The range of keys, and the selection with any volume that a file id in `-from` or `-to`
+    /// names.
     private var target: (selection: VolumeSelection, keys: ClosedRange<NeedleKey>) {
         get throws {
             var selection = selection
@@ -76,6 +78,7 @@ struct IndexList: Runnable {
         try failures.check(of: volumes.count)
     }
 
+    /// Formats one entry, as columns or as a JSON object.
     private func line(_ row: IndexInspector.Row, _ volume: VolumeName) -> String {
         let fid = row.cookie.map { FileID(volume: volume.id, key: row.key, cookie: $0).description }
         guard format == .json else {

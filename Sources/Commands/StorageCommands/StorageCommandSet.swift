@@ -1,8 +1,9 @@
 package import Flags
 
-/// The commands of this module, for the command table to arrange.
+/// The commands of this module, which `Program` puts into its command table.
 ///
-/// Their own code runs for every file or request, so release builds optimize them.
+/// They are in a module of their own because their code runs for every file or request, so release
+/// builds must optimize it.
 package enum StorageCommandSet {
     /// The commands for the directories of a volume server.
     package static let offline = [IndexCommand.command, FixCommand.command, CompactCommand.command]

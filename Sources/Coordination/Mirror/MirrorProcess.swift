@@ -1,10 +1,14 @@
 import Model
 import ReplicaControl
 
-/// The rounds of `weed mirror run`, which copies in whichever direction the roles require.
+/// The main loop of `weed mirror run`, which copies in whichever direction the sites' roles
+/// require.
 ///
-/// The process stores nothing, so it can be killed or moved at any time.
+/// In each round, the process reports to both leaders and reads their overviews, and then lets a
+/// ``Follower`` work. It stores nothing, so it can be killed or moved at any time. Arrays have one
+/// element for each site, so `1 - index` is the other site.
 package struct MirrorProcess {
+    /// The shortest time from the start of one round to the next.
     private static let interval = Duration.milliseconds(250)
     /// How often a lasting problem is logged.
     private static let logInterval = Duration.seconds(60)
@@ -12,11 +16,14 @@ package struct MirrorProcess {
     private let views: [SiteView]
     private let environment: any MirrorEnvironment
     private let throttle: Throttle
+    /// How long the standby keeps a volume that the primary has deleted.
     private let keepDeleted: Duration
+    /// A random number other than 0, by which the leaders know this process.
     private let id: UInt64
     private var follower: Follower?
     /// What the next round tells each leader.
     private var reports: [MirrorReport]
+    /// The activity that was logged last, and when problems were.
     private var logged: (activity: String, problemAt: Duration?) = ("", nil)
 
     /// Creates a process; a rate of 0 is unlimited.
@@ -63,7 +70,8 @@ package struct MirrorProcess {
             report(.init(.otherCluster, reason))
             return .zero
         }
-        // One leader decides on the lease, or two processes could hold a site each.
+        // One of the leaders decides on the lease; otherwise two processes could hold one site
+        // each.
         let arbiter = sites[0].state.side == 1 ? 0 : 1
         reports[arbiter].pair = sites[0].state.pair
         guard sites[arbiter].overview.process == id, sent[arbiter].pair != 0 else {
@@ -93,6 +101,8 @@ package struct MirrorProcess {
         return .zero
     }
 
+    /// Runs a round of the follower for the site with the index `source`, and fills in the next
+    /// reports.
     private mutating func follow(_ source: Int, _ sites: [TimedOverview], _ startedAt: Duration) {
         let standby = 1 - source
         if follower?.standbyState != sites[standby].state {
@@ -115,6 +125,7 @@ package struct MirrorProcess {
         reports[standby].fence = follower?.passedFence ?? 0
     }
 
+    /// Stops the follower, if there is one, and logs the new activity unless it was logged last.
     private mutating func stop(_ activity: String) {
         follower.take()?.stop()
         if exchange(&logged.activity, with: activity) != activity {
@@ -122,6 +133,8 @@ package struct MirrorProcess {
         }
     }
 
+    /// Puts the follower's findings into the next reports; a `problem` replaces the follower's own
+    /// problems.
     private mutating func report(_ problem: MirrorFindings.Problem?) {
         var findings = follower?.findings ?? MirrorFindings()
         if let problem { findings.problems = [problem] }

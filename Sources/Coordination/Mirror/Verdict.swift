@@ -9,13 +9,19 @@ enum Verdict {
     case equal
     /// The sites differ only in a file that has expired.
     case expired
+    /// The standby takes the primary's file, or its delete.
     case replace
+    /// The standby keeps its file, because the primary may have lost it; an operator must decide.
     case disputed
 
     /// How far the times of two sites' records may be off.
     static let tolerance = Duration.seconds(5)
 
-    /// `trustedAt` is a time at which the standby had nothing that the primary's history lacked.
+    /// Judges one key.
+    ///
+    /// `trustedAt` is a time at which all of the standby's files came from the primary. A primary
+    /// that has been current since before then cannot have lost any of them, so even a missing file
+    /// is a delete.
     init(_ key: NeedleKey, standby: KeyStates, primary: KeyStates, trustedAt: Duration?) {
         guard let old = standby[key], !old.isDeleted else {
             self = primary[key]?.content == nil ? .equal : .replace
@@ -36,21 +42,24 @@ enum Verdict {
         }
     }
 
+    /// Returns whether the primary's record `new` is a later change to the same file as the
+    /// standby's `old`.
     private static func follows(
         _ new: PeerReadReply.Key, _ primary: KeyStates, _ old: PeerReadReply.Key,
         _ standby: KeyStates
     ) -> Bool {
-        // Restored masters assign a key again, to a file with another cookie.
+        // Restored masters may assign a key again, so a record with another cookie is another file.
         guard new.cookie.map({ $0 == old.cookie }) ?? new.isDeleted,
             let time = primary.time(of: new)
         else { return false }
-        // The copy of a file with a TTL has the time of its original, unless that lay in the standby's future.
+        // The copy of a file with a TTL keeps the time of its original, so the two times can be
+        // compared directly. Only a time that lay in the standby's future was not kept.
         if old.lastSecond > 0,
             .nanoseconds(new.appendTime) + tolerance <= .nanoseconds(old.appendTime)
         {
             return false
         }
-        // A time that such a copy has kept can still lie a little in the future of a slow standby.
+        // Such a kept time can still lie a little in the future of a standby whose clock is slow.
         guard let copiedAt = standby.time(of: old) else {
             return old.lastSecond > 0 && old.appendTime > 0
         }

@@ -50,6 +50,8 @@ final class ReplicaMove: Sendable {
         return try result.get()
     }
 
+    /// Copies the volume's files while it keeps serving, until the task is cancelled or the
+    /// directive is out of date.
     private func copy(_ move: VolumeMove) async throws(StepError) {
         do {
             try await withTaskCancellationHandler {
@@ -67,6 +69,7 @@ final class ReplicaMove: Sendable {
         }
     }
 
+    /// Waits for the changes that are under way, switches to the copy, and returns the new replica.
     private func commit(_ move: VolumeMove) async throws(StepError) -> Replica {
         try ifAllowed { $0.isSwitching = true }
         defer { replica.change { $0.isSwitching = false } }
@@ -84,7 +87,7 @@ final class ReplicaMove: Sendable {
             throw StepError(NeedleError.closed(volume.id))
         }
         let (old, since) = replica.state.withLock { ($0.status, $0.currentSince) }
-        // The leader may not have heard of these yet.
+        // The new replica takes over what the leader may not have heard of yet.
         moved.change { state in
             state.currentSince = since
             if old.hasUnreplicatedChanges { state.status.hasUnreplicatedChanges = true }

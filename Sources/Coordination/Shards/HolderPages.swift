@@ -3,10 +3,11 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// What all reads from shards on one server share.
+/// The state that all reads from shards on one server share.
 final class ShardAccess: Sendable {
     let store: ShardStore
-    /// The servers that are not asked while other shards can stand in.
+    /// The servers that missed the short deadline, and are not asked while other shards can stand
+    /// in.
     let late = SilentServers()
     /// The servers that missed the long deadline too, and are not even asked as a last resort.
     let hung = SilentServers()
@@ -17,7 +18,7 @@ final class ShardAccess: Sendable {
 
 /// Fetches pages from this server's shards and from other holders, for one attempt at a read.
 final class HolderPages: PageSource {
-    /// The wait from which a failure counts as a hang.
+    /// How long a request must have waited for its failure to count as a hang.
     ///
     /// Quicker failures are cheap to repeat.
     private static let hangTime = Duration.seconds(2)
@@ -25,9 +26,11 @@ final class HolderPages: PageSource {
     private let format: ShardFormat
     private let locations: [ShardLocation]
     private let access: ShardAccess
+    /// Whether reads get the long deadline.
     private let isPatient: Bool
     /// Whether the pages are for a job of the leader rather than for a client.
     var isMaintenance = false
+    /// The servers that have failed to respond during this attempt.
     private var unreachable: [PeerAddress] = []
     /// The last error of each shard.
     private var errors: [Int: String] = [:]
@@ -54,6 +57,7 @@ final class HolderPages: PageSource {
         return "failed shards: " + numbers.map { "\($0)" }.joined(separator: ", ") + cause
     }
 
+    /// The shards in the order in which to try them: local ones, then those of prompt holders.
     var candidates: [Int] {
         var ranks: [[Int]] = [[], [], []]
         for shard in 0..<format.ratio.total {
@@ -91,6 +95,7 @@ final class HolderPages: PageSource {
         let request: PageRequest
         var untried: ArraySlice<PeerAddress> = []
         var run: PageRun?
+        /// Whether a copy could not be read, so that it might still have the pages.
         var hasUnreadCopy = false
 
         mutating func add(_ result: Result<PageRun, StepError>) {
@@ -106,6 +111,8 @@ final class HolderPages: PageSource {
         !access.store.copies(of: format.id(of: shard)).isEmpty
     }
 
+    /// Reads from this server's shard if there is one, and lists the other holders unless that was
+    /// enough.
     private func beginSearch(_ request: PageRequest) -> Search {
         var search = Search(request: request)
         if isLocal(request.shard) {

@@ -4,13 +4,16 @@ import Needles
 import ReplicaControl
 import Synchronization
 
-/// Reads a base from its shards, and decides how hard to try before a read fails.
+/// Reads a base, the encoded part of a volume's data file, from its shards, and decides how hard to
+/// try before a read fails.
 struct ShardBase: BaseSource {
+    /// Where the shards are found.
     enum Origin {
         /// The holders that the leader names when it is asked.
         case leader(KnownLocations, ShardAccess)
         /// The holders that a request from the leader lists.
         case listed([ShardLocation], ShardAccess)
+        /// Shard files that are read directly.
         case files(FilePages)
     }
 
@@ -66,6 +69,8 @@ struct ShardBase: BaseSource {
         }
     }
 
+    /// Returns whether too few shards are left to compute any page, and none of those that hold
+    /// `range` is among them.
     func lacksAll(of range: Range<UInt64>) -> Bool {
         guard case .leader(let known, let access) = origin,
             let listed = try? known.refresh(access.store.environment)
@@ -111,6 +116,7 @@ struct ShardBase: BaseSource {
         }
     }
 
+    /// Runs `work` once against the holders at `locations`; `isPatient` selects the long deadlines.
     private func attempt<R>(
         _ work: Work<R>, at locations: [ShardLocation], _ access: ShardAccess,
         isPatient: Bool = false

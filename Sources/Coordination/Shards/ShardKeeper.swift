@@ -4,6 +4,8 @@ import Platform
 import Synchronization
 
 /// Keeps a ``ShardStore`` in agreement with the files of one directory, and saves their marks.
+///
+/// A shard's marks are the time of its last scrub, and whether it is damaged.
 final class ShardKeeper: Sendable {
     /// The number of files that one tick looks for.
     private static let sweepLimit = 32
@@ -13,9 +15,12 @@ final class ShardKeeper: Sendable {
     private static let firstDelay: UInt64 = 600
 
     private struct State {
+        /// The shards whose files the present round of ticks has yet to look at.
         var unswept: [ShardCopy] = []
+        /// The store's revision of the directory when the marks were last saved.
         var savedRevision = 0
         var nextSave: Duration?
+        /// Whether the present series of failed saves has been logged.
         var hasWarned = false
     }
 
@@ -77,6 +82,8 @@ final class ShardKeeper: Sendable {
         state.withLock { [own] in $0 = own }
     }
 
+    /// Updates whether a shard's scrub is overdue, and marks the shard as damaged if its file has
+    /// the wrong length or cannot be read.
     private func inspect(_ copy: ShardCopy) {
         let isOverdue = isOverdue(copy)
         if isOverdue != copy.isScrubOverdue { store.update(copy) { $0.isScrubOverdue = isOverdue } }
@@ -93,6 +100,8 @@ final class ShardKeeper: Sendable {
         scrubPeriod > 0 && max(store.wallSeconds, copy.checkedAt) - copy.checkedAt > scrubPeriod
     }
 
+    /// Writes the marks to the directory if they have changed, and sets the earliest time of the
+    /// next save.
     private func save(_ state: inout State) {
         let revision = store.revision(of: directory.number)
         guard revision != state.savedRevision, !disk.isReadOnly(at: directory.path) else { return }

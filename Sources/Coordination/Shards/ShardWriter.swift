@@ -41,6 +41,7 @@ struct ShardWriter {
         }
     }
 
+    /// Returns the format of an encoding, or throws if the write's targets do not fit it.
     private func format(of encoding: Encoding) throws(StepError) -> ShardFormat {
         let format = try ShardFormat(
             checking: encoding, of: write.volume.id, shards: write.targets.map(\.number))

@@ -2,16 +2,18 @@ import Allocation
 import Cluster
 import Model
 
-/// What one assign tries in turn if no volume is open, and none can be created.
+/// The fallbacks that one assign tries in turn if no volume is open, and none can be created.
 ///
-/// Each step gives up something that the operator would prefer, but less than an upload is worth.
+/// Each gives up something that the operator would prefer, because that is better than failing the
+/// upload.
 struct AssignFallbacks {
     private enum Step: CaseIterable {
-        /// The files of a rule's disk type go to the disk type to which the rule would move them.
+        /// New files go to the disk type to which the rule would later move them.
         case divert
         /// Closed volumes take files again.
         case reopen
-        /// The other disk type has no room either, so closed volumes of the rule's take files again.
+        /// The other disk type has no room either, so closed volumes on the rule's own disk type
+        /// take files again.
         case reopenUndiverted
         /// A volume is created on a disk that is nearly full.
         case useLastSpace
@@ -19,7 +21,9 @@ struct AssignFallbacks {
 
     private var remaining = Step.allCases[...]
 
-    /// Takes the next step that may help after `failed` got no volume; `false` if none is left.
+    /// Takes the next step that may help after the layout `failed` got no volume.
+    ///
+    /// Returns `false` if no step is left, and then records the failure for the health report.
     mutating func takeNext(
         for request: inout AssignRequest, after failed: LayoutKey, in topology: inout Topology
     ) -> Bool {
@@ -54,7 +58,7 @@ struct AssignFallbacks {
 }
 
 extension CollectionRule {
-    /// The rule for uploads while its disk type has no room.
+    /// The rule that applies to uploads while its own disk type has no room.
     var diverted: CollectionRule {
         var rule = self
         if diskType != nil, let moveTo { rule.diskType = moveTo }

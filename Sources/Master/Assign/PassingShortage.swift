@@ -3,16 +3,20 @@ import Cluster
 import Model
 import ReplicaControl
 
-/// Decides whether a lack of volumes will end without an operator, so that clients should wait.
+/// Decides whether a lack of writable volumes is temporary, so that clients should wait and retry.
+///
+/// It is if it will end without an operator, as when a server is restarting.
 struct PassingShortage {
-    /// The seconds after which a disconnected server no longer excuses that the others are full.
+    /// For how many seconds a disconnected server is expected back, if enough others are connected
+    /// but full.
     static let returnSeconds: UInt64 = 900
-    /// The most volumes of a layout that are examined, because assigns wait meanwhile.
+    /// The most volumes that a layout may have to be examined, because assigns wait meanwhile.
     private static let examinedVolumes = 1024
 
     private let topology: Topology
     private let layout: LayoutKey
-    /// Whether this process has a volume server that will join, even if it never has before.
+    /// Whether this process also runs a volume server, which will connect even if it never has
+    /// before.
     private let expectsOwnServer: Bool
 
     init(_ state: MasterShared, layout: LayoutKey) {
@@ -21,13 +25,14 @@ struct PassingShortage {
         expectsOwnServer = state.hasVolumeServer && state.foreignClusterRefusal == nil
     }
 
-    /// What will pass; `nil` if nothing is known that would make room.
+    /// Why the shortage is temporary; `nil` if nothing is known that would make room.
     var cause: String? { connectedCause ?? disconnectedCause ?? volumeCause }
 
     private var servers: [ServerNode] {
         topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
     }
 
+    /// The cause if a volume server is starting, stopping or silent.
     private var connectedCause: String? {
         if expectsOwnServer, topology.servers.isEmpty {
             return "the volume server has not connected yet"
@@ -42,7 +47,9 @@ struct PassingShortage {
         return nil
     }
 
-    /// The catalog has no disk types, so any known server that is away may have the wanted one.
+    /// The cause if a known server is disconnected.
+    ///
+    /// The catalog does not record disk types, so any such server may have the wanted one.
     private var disconnectedCause: String? {
         let hasOthers = servers.count >= layout.replication.copies
         let away = topology.catalog.directories.values.lazy.filter { row in
@@ -57,6 +64,7 @@ struct PassingShortage {
             + (urls.count == 1 ? " is" : " are") + " not connected"
     }
 
+    /// The cause if one of the layout's volumes is only being reconciled or vacuumed.
     private var volumeCause: String? {
         guard let found = topology.layouts.first(where: { $0.key == layout }),
             found.volumeCount <= Self.examinedVolumes

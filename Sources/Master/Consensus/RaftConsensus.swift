@@ -6,6 +6,7 @@ import RaftNode
 /// Implements ``Consensus`` with a Raft node.
 final class RaftConsensus: Consensus {
     let node: RaftNode<MasterState>
+    /// The durations of this master's proposals, for the metrics.
     private let commits = SharedDurations()
 
     init(_ node: RaftNode<MasterState>) { self.node = node }
@@ -54,6 +55,7 @@ final class RaftConsensus: Consensus {
 
     func shutdown(grace: Duration) async { await node.shutdown(grace: grace) }
 
+    /// Runs a call of the node, and converts its error.
     private func asked<R>(
         _ body: () async throws(NodeError) -> R
     ) async throws(ProposalError) -> R {
@@ -79,6 +81,8 @@ extension ProposalError {
 }
 
 extension ConsensusStatus {
+    /// Copies a node's state into the form that the master uses, which does not depend on
+    /// `RaftNode`.
     fileprivate init(_ leadership: Leadership) {
         self.init()
         node = leadership.node
@@ -102,6 +106,8 @@ extension ConsensusStatus {
         advertise = leadership.advertise
         let blockers = leadership.upgradeBlockers
         catalogBlockers = blockers[StateFormat.catalog.rawValue] ?? []
+        // Each of these features needs a newer format of the replicated state, which every master
+        // must be able to read.
         for (format, use) in [
             (StateFormat.erasureCoding, "use of erasure coding"), (.rules, "rule"),
             (.sites, "mirror"), (.tiers, "use of the tier"),

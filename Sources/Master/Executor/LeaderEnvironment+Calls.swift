@@ -6,6 +6,7 @@ import ReplicaControl
 extension LeaderEnvironment {
     private typealias Outcome = Result<CallResult, PeerError>
 
+    /// Runs one operation on a server, and waits for its result.
     func call(
         _ call: ServerOperation, on server: ConnectedServer,
         progress: @escaping @Sendable (UInt64) -> Void
@@ -63,6 +64,7 @@ extension LeaderEnvironment {
         return outcome
     }
 
+    /// Runs `send`, and cancels it if it takes longer than `timeout`.
     private func withTimeout(
         _ timeout: Duration, _ send: @escaping @Sendable () async -> Outcome
     ) async -> Outcome {

@@ -1,7 +1,7 @@
 package import HTTPClient
 package import HTTPServer
 
-/// Serves the routes that administer and report; `MasterAPI` implements it.
+/// Serves a master's routes for administration and reports; `MasterAPI` implements it.
 ///
 /// ``MasterHandler`` has authorized each request, and has forwarded those that need the leader.
 package protocol MasterAdminHandler: AnyObject, Sendable {

@@ -1,6 +1,7 @@
 package import ReplicaControl
 
-/// The requests and the disk space of the last 24 hours, as far as this master has led in them.
+/// The requests and the disk space of the last 24 hours, for the times when this master was the
+/// leader.
 ///
 /// The history has one entry of about 500 bytes for each minute, and is never stored.
 package struct ClusterHistory: Sendable {
@@ -27,8 +28,10 @@ package struct ClusterHistory: Sendable {
     private static let longestPause = Duration.seconds(60)
 
     private var minutes: [Period] = []
+    /// The time of the first sample.
     private var origin: ContinuousClock.Instant?
     private var last: (at: ContinuousClock.Instant, disks: [Disk: DiskSpace])?
+    /// The requests that heartbeats have reported since the last sample.
     private var unsampled = RequestCounts()
 
     static func disks(in topology: Topology) -> [Disk: DiskSpace] {
@@ -43,7 +46,7 @@ package struct ClusterHistory: Sendable {
 
     mutating func add(_ counts: RequestCounts) { unsampled.add(counts) }
 
-    /// Files the requests and the change of space since the previous sample.
+    /// Adds the requests and the change of space since the previous sample to the current minute.
     mutating func sample(_ disks: [Disk: DiskSpace], at now: ContinuousClock.Instant) {
         let origin = origin ?? now
         let counts = exchange(&unsampled, with: RequestCounts())
@@ -58,7 +61,8 @@ package struct ClusterHistory: Sendable {
         period.counts.add(counts)
         period.freeBytes = disks.values.reduce(0) { $0 + Double($1.free) }
         for (disk, space) in disks {
-            // A server or disk that comes or goes is no growth. The size of a ZFS dataset wavers.
+            // A server or disk that comes or goes is no growth, so the total size must be the same.
+            // A small difference is allowed, because the size of a ZFS dataset varies.
             guard let old = before.disks[disk],
                 max(old.total, space.total) - min(old.total, space.total) <= space.total / 1000
             else { continue }

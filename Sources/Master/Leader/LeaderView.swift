@@ -21,7 +21,7 @@ package struct LeaderView {
     package let secondsLeft: Int?
     /// The addresses of the known servers that have not reconnected.
     package let awaited: [String]
-    /// The notes about what outside tools have paused.
+    /// The notes about automatic work that outside tools, such as SeaweedFS's shell, have paused.
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
     package let history: ClusterHistory

@@ -29,6 +29,7 @@ extension MasterRPC {
         routes.requiring(.admin, SiteRPC(master: self).register)
     }
 
+    /// The methods that change the cluster, whose calls are logged.
     private var adminChanges: AdminChanges {
         var changes = AdminChanges(logger: core.logger)
         changes.add(MasterPb_Seaweed.collectionDelete)

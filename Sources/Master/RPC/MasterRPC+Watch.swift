@@ -5,6 +5,7 @@ import WireMessages
 
 /// Serves the subscriptions through which filers, tools and other masters follow volume locations.
 extension MasterRPC {
+    /// Serves a subscription on the leader, or tells the client which master leads.
     func keepConnected(
         request: RPCAsyncSequence<MasterPb_KeepConnectedRequest>,
         response: RPCWriter<MasterPb_KeepConnectedResponse>, context: ServerContext
@@ -28,6 +29,7 @@ extension MasterRPC {
         }
     }
 
+    /// Waits for the client's first message, which says who it is, and then sends it the changes.
     private func keep(
         _ request: RPCAsyncSequence<MasterPb_KeepConnectedRequest>,
         _ response: RPCWriter<MasterPb_KeepConnectedResponse>, peer: String
@@ -56,6 +58,7 @@ extension MasterRPC {
         }
     }
 
+    /// Sends a client the current locations and then every change, until either side ends the call.
     private func watch(
         _ client: ClientIdentity, _ response: RPCWriter<MasterPb_KeepConnectedResponse>
     ) async throws {
@@ -87,6 +90,7 @@ extension MasterRPC {
         }
     }
 
+    /// Lists the subscribed clients of one type, such as the filers.
     func listClusterNodes(
         request: MasterPb_ListClusterNodesRequest, context: ServerContext
     ) async throws -> MasterPb_ListClusterNodesResponse {

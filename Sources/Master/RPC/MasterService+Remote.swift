@@ -20,6 +20,7 @@ extension MasterService {
 /// A master's gRPC server and its outgoing channels.
 private struct GRPCEndpoint: RPCEndpoint {
     let server: RPCServer
+    /// The task that polls the other masters.
     let channels: PeerChannels
     let polling: Task<Void, Never>
 

@@ -8,7 +8,8 @@ package import Raft
 import ReplicaControl
 import Synchronization
 
-// `MasterAPI` gets these snapshots and operations instead of the lock and the consensus.
+// The snapshots and operations through which `MasterAPI` uses a master, without access to its lock
+// or its consensus.
 extension MasterCore {
     // MARK: Snapshots
 
@@ -29,12 +30,14 @@ extension MasterCore {
             ?? consensus.state.maxVolumeID
     }
 
+    /// A snapshot of the leader's state; `nil` on a follower.
     package var leaderView: LeaderView? {
         let hashes = KeyHashes(write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         let siteNote = LeaderSite(core: self).note
         return shared.withLock { LeaderView($0, keyHashes: hashes, siteNote: siteNote) }
     }
 
+    /// Returns a snapshot of the leader's state, or throws on a follower.
     package func requireLeader() throws(Refusal) -> LeaderView {
         guard let view = leaderView else { throw .lostLeadership }
         return view
@@ -54,7 +57,7 @@ extension MasterCore {
 
     package var replicatedState: MasterState { consensus.state }
 
-    /// The replicated catalog, or the one in the leader's memory until that is enabled.
+    /// The replicated catalog or, while that is not enabled, the one in the leader's memory.
     package var newestCatalog: Catalog {
         let stored = consensus.state.catalog
         return stored.isEnabled ? stored : shared.withLock { $0.topology.catalog }
@@ -67,7 +70,7 @@ extension MasterCore {
     /// The problems detected between this master and its peers.
     package var peerIssues: [PeerIssue] { consensus.peerIssues }
 
-    /// What this master would tell a leader about its directory.
+    /// The report about its own directory with which this master would answer a leader's poll.
     package var ownReport: FollowerPoll.Report {
         FollowerPoll.Report(address: advertised, directoryProblem: directoryProblem.withLock { $0 })
     }
@@ -78,7 +81,7 @@ extension MasterCore {
 
     package var watcherOverflows: EventCounter { shared.withLock { $0.watchers.overflows } }
 
-    /// Returns why there is no room for this many new replicas, if that is so.
+    /// Returns why there is no room for this many new replicas, or `nil` if there is.
     package func shortage(for replicas: Int, _ diskType: String) -> String? {
         shared.withLock { $0.shortage(for: replicas, diskType) }
     }
@@ -103,6 +106,7 @@ extension MasterCore {
             under: shared.withLock { $0.topology.catalog.rules.rule(for: request.key.collection) })
     }
 
+    /// Commits a largest volume id of at least `id`, in steps of the size that one command allows.
     package func raiseVolumeID(to id: VolumeID) async throws(ProposalError) {
         var known = consensus.state.maxVolumeID
         while known < id {
@@ -127,7 +131,8 @@ extension MasterCore {
         return nodes
     }
 
-    /// Returns `false` if another request has changed the rules meanwhile.
+    /// Replaces a collection's rule, and returns `false` if another request has changed the rules
+    /// meanwhile.
     package func commit(_ new: CollectionRule, replacing old: CollectionRule) async throws(Refusal)
         -> Bool
     {

@@ -7,10 +7,12 @@ import Platform
 import ReplicaControl
 import Synchronization
 
-/// Connects a leader's ``SiteKeeper`` to its ids and its placement of volumes.
+/// Gives a ``SiteKeeper`` what it needs from its master: ids, the stored note, and the creation of
+/// volumes.
 struct LeaderSite: SiteResources {
     let core: MasterCore
 
+    /// Returns the keeper of this site's role once the catalog is ready, or throws on a follower.
     func keeper() async throws(ProposalError) -> SiteKeeper {
         try await core.awaitCatalog()
         let (environment, memory) = core.shared.withLock {
@@ -20,6 +22,7 @@ struct LeaderSite: SiteResources {
         return SiteKeeper(environment, self, memory)
     }
 
+    /// Returns the planner for arriving volumes once the catalog is ready, or throws on a follower.
     func reception() async throws(ProposalError) -> Reception {
         try await core.awaitCatalog()
         guard let environment = core.shared.withLock({ $0.leader?.environment }) else {
@@ -28,7 +31,9 @@ struct LeaderSite: SiteResources {
         return Reception(environment, defaultReplication: core.configuration.defaultReplication)
     }
 
-    /// Takes over the role in a heartbeat if it is newer; after a failure, the next one tries again.
+    /// Adopts the role in a volume server's heartbeat if it is newer.
+    ///
+    /// After a failure, the next heartbeat tries again.
     func adopt(_ state: SiteState) async {
         guard state.pair != 0,
             core.shared.withLock({ state.isNewer(than: $0.topology.catalog.site.state) })
@@ -100,6 +105,7 @@ struct LeaderSite: SiteResources {
             layout: core.shared.withLock { $0.topology.uploadLayout(for: request) }, volumes: 1)
         plan.layout.ttl = entry.ttl
         plan.id = entry.volume
+        // The place that the reception has planned for the volume is tried first.
         if let place = try? await reception().place(for: entry.volume),
             !place.avoided.isEmpty || place.diskType != plan.layout.diskType
         {
@@ -109,6 +115,7 @@ struct LeaderSite: SiteResources {
             preferred.sparesFullDisks = true
             if await core.volumeCreator.grow(preferred, progress: {}).failure == nil { return }
         }
+        // Otherwise any disk will do, and one that is nearly full comes last.
         var failure: String?
         for sparesFullDisks in [true, false] {
             plan.sparesFullDisks = sparesFullDisks

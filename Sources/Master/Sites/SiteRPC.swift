@@ -14,7 +14,7 @@ struct SiteRPC {
 
     func register(in routes: inout RPCRoutes) {
         routes.unary(MasterPb_Sites.describeSite) { request, _ in
-            // The first list of a large catalog takes too long for an event loop.
+            // The first listing of a large catalog takes too long to run on an event loop.
             try await withTaskExecutorPreference(globalConcurrentExecutor) {
                 try await describe(request)
             }
@@ -36,6 +36,7 @@ struct SiteRPC {
         }
     }
 
+    /// Answers a call with the leader's ``Reception``, or forwards it on a follower.
     private func receive<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request,
         _ answer: @Sendable (Reception) throws -> Response
@@ -51,6 +52,7 @@ struct SiteRPC {
         }
     }
 
+    /// Forwards a call to the leader, or returns `nil` if this master has to answer it.
     private func forwarded<Request, Response>(
         _ method: UnaryMethod<Request, Response>, _ request: Request
     ) async throws -> Response? {

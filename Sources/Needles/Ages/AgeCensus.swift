@@ -3,17 +3,21 @@ import Model
 import Platform
 import Synchronization
 
-/// Finds the ``FileAges`` of a volume whose index comes from SeaweedFS or an earlier release.
+/// Rebuilds the ``FileAges`` of a volume whose index comes from SeaweedFS or an earlier release.
 ///
-/// The census reads the fields of every live file once, in key order, while the volume serves.
+/// Such an index does not say when its files expire. The census therefore reads the metadata of
+/// every live file once, in key order and one page of keys at a time, while the volume keeps
+/// serving.
 struct AgeCensus {
+    /// When a file expires, and the Unix nanosecond at which its record was appended.
     private typealias Dates = (lifetime: Lifetime?, appendedAt: UInt64)
 
     /// The number of files per step; writes wait while a step's result is compared with the index.
     private static let pageSize = 1024
     /// The number of steps after which the progress is stored.
     private static let stepsPerCheckpoint = 1024
-    /// What reading the fields of a large file counts as, for the rate limit.
+    /// The most bytes that one file costs in the rate limit, because a large file's data is
+    /// skipped.
     private static let seekBytes: UInt64 = 64 << 10
 
     let volume: Volume
@@ -27,7 +31,8 @@ struct AgeCensus {
         while let first = volume.firstUncountedKey, deadline.map({ .now < $0 }) ?? true {
             try volume.pace(&pacer, try count(from: first))
             steps += 1
-            // The result can be found again, so it does not take the last space of a full disk.
+            // The census can be repeated, so its checkpoint must not take the last space of a full
+            // disk.
             if volume.firstUncountedKey == nil || steps.isMultiple(of: Self.stepsPerCheckpoint),
                 !volume.isLowOnSpace
             {
@@ -53,13 +58,18 @@ struct AgeCensus {
         return bytes
     }
 
-    /// Adds the page at `first` as it is now; `known` has the records that were read beforehand.
+    /// Adds the page that begins at key `first` to the volume's ages.
+    ///
+    /// The caller keeps writes out. The page is listed again, because files may have changed since
+    /// it was read. `known` has the dates of the records that were read then, by offset.
     private func commit(from first: NeedleKey, _ known: [UInt64: Dates], of data: DataFile)
         throws(NeedleError)
     {
         if volume.committer.isClosed || volume.successor != nil { throw .closed(volume.id) }
         var ages = volume.state.withLock { $0.counts.ages }
         let (generation, page) = try page(from: first)
+        // Another thread may have counted this page, or a compaction may have replaced the data
+        // file.
         guard ages.firstUncountedKey == first, generation.data === data else { return }
         let last = page.count < Self.pageSize ? .max : page[page.count - 1].key
         ages.firstUncountedKey = last == .max ? nil : last + 1

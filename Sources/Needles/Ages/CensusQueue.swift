@@ -28,9 +28,11 @@ final class CensusQueue: Sendable {
         if isIdle { SystemThread.detach(name: "census") { self.drain() } }
     }
 
+    /// Counts the queued volumes on the calling thread, until none is waiting.
     private func drain() {
         while case let round = takeWaiting(), !round.isEmpty {
-            // Volumes with a TTL are certain to have expiring files, and small ones are soon done.
+            // Volumes with a TTL go first, because they certainly have expiring files. Then smaller
+            // volumes go first, because they are soon done.
             let ranked = round.map { (volume: $0, info: $0.info) }.sorted {
                 ($0.info.ttl.isNone ? 1 : 0, $0.info.size) < (
                     $1.info.ttl.isNone ? 1 : 0, $1.info.size
@@ -49,6 +51,9 @@ final class CensusQueue: Sendable {
         }
     }
 
+    /// Empties the queue and returns its volumes.
+    ///
+    /// If there are none, the queue becomes idle.
     private func takeWaiting() -> [Volume] {
         state.withLock { state in
             if state.waiting.isEmpty { state.current = nil }

@@ -7,7 +7,9 @@ struct Lifetime: Equatable {
     let lastSecond: UInt64
     /// The TTL in seconds, or an estimate of it.
     let seconds: UInt64
-    /// Whether ``seconds`` is the TTL, which the table of a thin replica does not store.
+    /// Whether ``seconds`` is the exact TTL.
+    ///
+    /// The table of a thin replica stores only the expiry time, so its files have an estimate.
     let isExact: Bool
 
     /// Returns `nil` for a file that does not expire; `appendedAt` is in Unix nanoseconds.
@@ -33,11 +35,14 @@ struct Lifetime: Equatable {
             appendedAt: appendedAt)
     }
 
-    /// Reads the lifetime of the record that ends `buffer`, and has `dataLength` bytes of data.
+    /// Reads the lifetime of the record at the end of `buffer`.
+    ///
+    /// `size` is the record's size field, and `dataLength` the length of the file's data in it.
     init?(
         ending buffer: borrowing ByteBuffer, size: UInt32, dataLength: UInt64, version: UInt8,
         appendedAt: UInt64
     ) {
+        // The size covers a 4-byte length, the data and the fields; the footer and padding follow.
         guard version >= 2, dataLength > 0, UInt64(size) > dataLength + 4 else { return nil }
         let end =
             buffer.readableBytes - Record.padding(size: size, version: version)
@@ -48,6 +53,7 @@ struct Lifetime: Equatable {
             appendedAt: version == 3 ? appendedAt : 0)
     }
 
+    /// Returns `nil` for a file that does not expire.
     init?(_ needle: StoredNeedle) {
         guard let lastSecond = needle.lastSecond else { return nil }
         self.lastSecond = lastSecond
@@ -55,6 +61,8 @@ struct Lifetime: Equatable {
         isExact = true
     }
 
+    /// Estimates the lifetime of a file in the base of a thin replica, or returns `nil` without a
+    /// TTL.
     init?(_ row: BaseRow) {
         guard row.expiry > 0 else { return nil }
         lastSecond = row.expiry
@@ -64,10 +72,11 @@ struct Lifetime: Equatable {
 }
 
 extension DataFile {
-    /// Returns a file's lifetime and append time without reading its data, or the base.
+    /// Returns a file's lifetime and append time, without reading its data or a thin replica's
+    /// base.
     ///
-    /// `loaded` is the whole record, if the caller has read it. A record that cannot be read counts
-    /// as a file without a TTL.
+    /// `loaded` is the whole record, if the caller has already read it. A record that cannot be
+    /// read counts as a file without a TTL.
     func dates(of key: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil)
         -> (lifetime: Lifetime?, appendedAt: UInt64)
     {

@@ -1,13 +1,14 @@
 package import Platform
 import Synchronization
 
+/// What a volume reports about the age and expiry of its files.
 extension Volume {
-    /// How long ``mayHaveExpiredFiles()`` goes on with an unfinished census.
+    /// How long ``mayHaveExpiredFiles()`` spends on an unfinished census.
     private static let censusPatience = Duration.seconds(2)
 
-    /// The Unix second of the first file, or 0, and the largest size before a compaction, or 0.
+    /// The Unix second of the volume's first file, and its largest size before a compaction.
     ///
-    /// A compaction keeps both, unless it leaves no file.
+    /// Each is 0 if there is none. A compaction keeps both, unless it leaves no file.
     package var history: (firstWrite: UInt64, formerSize: UInt64) {
         state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
     }
@@ -30,6 +31,7 @@ extension Volume {
             || ages.expiring.mayHaveExpired(at: environment.trustedTime)
     }
 
+    /// The key at which the ``AgeCensus`` continues, or `nil` if every file is counted.
     var firstUncountedKey: UInt64? { state.withLock { $0.counts.ages.firstUncountedKey } }
 
     /// Returns the number and size of the records that a compaction would drop.
@@ -38,7 +40,7 @@ extension Volume {
         let bytes = state.counts.deletedBytes
         guard !state.counts.ages.expiring.isEmpty else { return (records, bytes) }
         let expired = state.counts.ages.expiring.expired(at: environment.trustedTime)
-        // The limits matter only if a damaged record could not be taken out of the table.
+        // The upper bounds matter only if a damaged record could not be removed from the table.
         let size = state.end - min(state.generation.data.superBlock.firstRecord, state.end)
         return (
             max(records, min(records + expired.files, state.counts.files)),

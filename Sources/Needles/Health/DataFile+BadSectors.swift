@@ -10,10 +10,11 @@ extension DataFile {
         return DataFile(thin.table.header, local: local, base: thin.base)
     }
 
-    /// Runs `read`, and after a bad sector once more on a view in which that is ordinary damage.
+    /// Runs `read`, and repeats it after an I/O error on a view in which bad sectors look like
+    /// damaged records.
     ///
-    /// The error stands if the disk fails as a whole, because a peer would otherwise give up its
-    /// intact version for a file that only seems damaged.
+    /// The error is thrown if the whole disk fails. Otherwise a peer would give up its intact
+    /// version of a file that only seems damaged here.
     func skippingBadSectors<R>(_ read: (DataFile) throws(NeedleError) -> R) throws(NeedleError) -> R
     {
         do {

@@ -13,7 +13,10 @@ package protocol DirectoryTenant: Sendable {
     func open(directory number: Int)
 }
 
-/// Takes a store's directory out of service and back, as its ``DirectoryHealth`` decides.
+/// Takes a store's directory out of service and back into it, as its ``DirectoryHealth`` decides.
+///
+/// The volumes of a failed directory are withdrawn: they refuse changes, and serve only reads that
+/// no other replica can serve. When the disk recovers, they are opened again.
 struct DirectoryWatch: Sendable {
     private let number: Int
     private let table: VolumeStore.Table
@@ -21,7 +24,7 @@ struct DirectoryWatch: Sendable {
     private let configuration: StoreConfiguration
     private let environment: VolumeEnvironment
     private let health: DirectoryHealth
-    /// The file with the directory's id, which every directory has.
+    /// The file with the directory's id, which gives probes something to read even without volumes.
     private let identity: (any DiskFile)?
 
     /// Returns `nil` for a store that does not monitor its disks.
@@ -50,6 +53,7 @@ struct DirectoryWatch: Sendable {
         return !health.hasFailed && space.isMounted(number) && restore()
     }
 
+    /// Returns a probe for the data disk, and another one if the indexes have their own directory.
     private func probes() -> [ReadProbe] {
         let all = table.volumes(in: number)
         let large = all.lazy.filter { $0.localSize > ReadProbe.sector }.prefix(ReadProbe.fileLimit)
@@ -65,6 +69,7 @@ struct DirectoryWatch: Sendable {
         return [data, ReadProbe(samples: indexes.map { .path($0, on: environment.disk) })]
     }
 
+    /// Takes the directory's volumes and the tenant's files out of service.
     private func withdraw(after error: DiskError) {
         let reason = DirectoryProblem.failed("\(error)")
         environment.logger.error("\(directory.path): \(reason)")
@@ -74,7 +79,10 @@ struct DirectoryWatch: Sendable {
         table.changed()
     }
 
-    /// Opens the volumes anew, so that the leader treats them like those of a restarted server.
+    /// Puts a recovered directory back into service, and returns `false` if that has to wait.
+    ///
+    /// The volumes are opened again, so that the leader treats them like those of a restarted
+    /// server.
     private func restore() -> Bool {
         let former = table.state.withLock { $0.slots.withdrawn[number] ?? [:] }.values
             .compactMap(\.volume)
@@ -132,7 +140,7 @@ extension VolumeStore.Table {
     /// Returns why a directory has been taken out of service since the start.
     func failure(of directory: Int) -> String? { state.withLock { $0.slots.failures[directory] } }
 
-    /// Closes a volume of a failed directory, whose index another opening may need; blocks.
+    /// Closes a withdrawn volume, so that its index can be opened again; blocks.
     func closeWithdrawn(_ id: VolumeID) {
         for volume in state.withLock({ $0.slots.takeWithdrawn(id) }) {
             volume.withdraw()

@@ -1,9 +1,11 @@
 import Bytes
 package import Platform
 
-/// Finds out whether a disk can be read, from a few sectors of its files and past the page cache.
+/// Finds out whether a disk can be read, by reading a few sectors of its files past the page cache.
 package struct ReadProbe: Sendable {
-    /// A file to read; an open one also shows the state of a disk that has been unmounted.
+    /// A file to read.
+    ///
+    /// A file that is already open still reaches its disk after that was unmounted.
     enum Sample {
         case open(any DiskFile)
         case path(String, on: any Disk)
@@ -24,15 +26,17 @@ package struct ReadProbe: Sendable {
         case unknown
     }
 
-    /// The number of files of one kind that a probe needs.
+    /// The most files of one kind that a probe reads.
     static let fileLimit = 8
     static let sector: UInt64 = 4096
-    /// The number of sectors that are tried in each file, and that rule out a single bad one.
+    /// The number of sectors that are tried in each file, so that one bad sector does not fail it.
     private static let places: UInt64 = 4
 
     var samples: [Sample]
 
-    /// Reads until a sector succeeds; `round` varies the sectors, which a drive may have cached.
+    /// Tries sectors until one can be read.
+    ///
+    /// `round` selects other sectors each time, because the drive may have cached the last ones.
     func run(round: UInt64 = 0) -> Verdict {
         var errors = [DiskError]()
         var small = [any DiskFile]()
@@ -46,18 +50,22 @@ package struct ReadProbe: Sendable {
                 if error.isDeviceError { errors.append(error) }
             }
         }
-        // A small file may be stored in cached metadata, so it cannot outweigh enough failures.
+        // The file system may keep a small file in its cached metadata. Reading one therefore
+        // counts only while there are too few errors to show a failed disk.
         for file in errors.count < Self.places ? small : [] where read(file, 1, round, &errors) {
             return .readable
         }
         return errors.first.map(Verdict.unreadable) ?? .unknown
     }
 
+    /// Returns whether one of a few evenly spaced sectors of a file can be read, and collects the
+    /// errors.
     private func read(
         _ file: any DiskFile, _ sectors: UInt64, _ round: UInt64, _ errors: inout [DiskError]
     ) -> Bool {
         let view = UncachedFile(file, end: .max, pacer: Pacer(nil)) { false }
         let count = min(sectors, Self.places)
+        // Multiplying by this large odd number scatters consecutive rounds over the file.
         let first = (round &* 0x9e37_79b1) % sectors
         var bytes = ByteBuffer()
         for place in 0..<count {

@@ -58,6 +58,7 @@ struct DataMirror {
         return copied - first
     }
 
+    /// Returns the checksum of a range of a file, and passes each piece that it reads to `visit`.
     private func checksum(
         _ range: Range<UInt64>, of file: any DiskFile,
         _ visit: (ByteBuffer, UInt64) throws(NeedleError) -> Void = { _, _ in }

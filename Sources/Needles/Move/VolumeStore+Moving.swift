@@ -6,8 +6,12 @@ import Synchronization
 extension VolumeStore {
     /// A running move between two directories of the store.
     struct Move {
+        /// The number of the directory that receives the volume.
         let target: Int
+        /// Whether the volume takes up one of the target's volume slots, which an encoded volume
+        /// does not.
         let needsSlot: Bool
+        /// Whether the copy is complete, and the move has begun to rename its files.
         var isSwitching = false
     }
 
@@ -53,6 +57,7 @@ extension VolumeStore {
         table.state.withLock { $0.moves[id]?.isSwitching == true }
     }
 
+    /// Returns the callbacks through which a move keeps the store's table of volumes up to date.
     private func owner(of volume: Volume, target: Int) -> VolumeMove.Owner {
         VolumeMove.Owner(
             willSwitch: { [self] () throws(NeedleError) in
@@ -74,6 +79,7 @@ extension VolumeStore {
             })
     }
 
+    /// Puts the moved volume in the place of the old one, or lists the volume as failed.
     private func replace(_ volume: Volume, with result: Result<Volume, NeedleError>) {
         let slot: Slot
         switch result {

@@ -12,6 +12,7 @@ package struct LivePage: Sendable, Equatable {
         package let isDamaged: Bool
     }
 
+    /// The live files, in key order.
     package var files: [File] = []
     /// Whether damage may hide a file, or what kind of file it is.
     package var isIncomplete = false
@@ -49,7 +50,8 @@ extension Volume {
 }
 
 extension DataFile {
-    /// Reads what a record's metadata says about its file; returns `nil` if that is damaged.
+    /// Reads what a record's metadata says about its file; returns `nil` if the metadata is
+    /// damaged.
     fileprivate func describe(
         _ key: NeedleKey, _ entry: IndexEntry, isDamaged: Bool, at second: UInt64
     ) throws(NeedleError) -> (cookie: UInt32, size: UInt64, isChunkManifest: Bool, isExpired: Bool)?
@@ -58,7 +60,7 @@ extension DataFile {
             guard let cookie = row.knownCookie else { return nil }
             return (cookie, UInt64(row.header.size), row.isChunkManifest, row.isExpired(at: second))
         }
-        // Only the metadata CRC shows that the damage has spared the flags.
+        // The flags of a damaged record are trusted only if the checksum of its metadata is right.
         if isDamaged, try verifiedFrame(of: key, entry)?.isEnvelope != false { return nil }
         guard let (needle, size) = try outline(key, entry) else { return nil }
         return (needle.cookie, size, needle.isChunkManifest, needle.isExpired(at: second))

@@ -134,6 +134,7 @@ final class MonitoredFile: DiskFile {
         return MonitoredFile(direct, monitor, origin: self)
     }
 
+    /// Counts unsynced bytes, here and in the file whose sync covers them.
     private func noteWrite(_ bytes: UInt64) {
         written.wrappingAdd(bytes, ordering: .relaxed)
         origin?.noteWrite(bytes)

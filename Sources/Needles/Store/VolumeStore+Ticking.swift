@@ -13,6 +13,8 @@ extension VolumeStore {
     /// Milliseconds between two measurements of free space.
     private static let spaceMilliseconds = 1000
 
+    /// Starts the periodic work: one loop for each usable directory, a watch for stalled disks, and
+    /// the updates of the inventory.
     func beginTicking() {
         for number in workers.indices where space.failures[number] == nil {
             let watch = DirectoryWatch(number, of: self)

@@ -1,7 +1,10 @@
 import Model
 import Platform
 
-/// A record of a base that was read for a change, because commit threads never read a base.
+/// A record of a thin replica's base that another thread has read for a write or delete.
+///
+/// Commit threads never read a base, because that may wait for the network. They postpone a change
+/// that needs the old record, and the change returns to them with this object.
 final class BaseRecord: Sendable {
     let data: DataFile
     /// The key's entry when the change was postponed.
@@ -56,6 +59,7 @@ extension CommitBatch {
         }
     }
 
+    /// What a write and a delete have in common; `old` is set once the change has been postponed.
     private struct Change {
         let key: NeedleKey
         let cookie: UInt32

@@ -24,6 +24,7 @@ final class ThinFile: DiskFile {
     /// Returns where an offset of the appendix lies in ``local``.
     func localOffset(_ offset: UInt64) -> UInt64 { offset - baseSize + appendixStart }
 
+    /// Returns the local offset for a write, or throws if the offset lies in the base.
     private func writable(_ offset: UInt64) throws(DiskError) -> UInt64 {
         guard offset >= baseSize else {
             throw DiskError(call: "write to the base of", path: path, code: DiskError.badDescriptor)

@@ -20,13 +20,15 @@ package struct ObjectCheck: Sendable {
         self.watch = watch
     }
 
-    /// What is known so far; never blocks.
+    /// The fault that is known so far, if any; never blocks.
     package var fault: ObjectFault? { watch.fault }
 
-    /// Has heartbeats report what reads have met, and returns whether the caller must ``run()`` the check.
+    /// Reports any new fault to the next heartbeat, and returns whether the caller must ``run()``
+    /// the check.
     ///
-    /// Call it once a second; it never blocks. One volume of a server is the probe, which is checked more
-    /// often, so that a revoked key is noticed without reads. Every volume is checked when `bucket` changes.
+    /// Call it once a second; it never blocks. One volume of a server is the probe, which is
+    /// checked more often, so that a revoked key is noticed without reads. Every volume is checked
+    /// when `bucket` changes.
     package func tick(now: Duration, bucket: String? = nil, isProbe: Bool = false) -> Bool {
         announce()
         return watch.beginCheck(now: now, bucket: bucket, isProbe: isProbe)
@@ -39,7 +41,7 @@ package struct ObjectCheck: Sendable {
             announce()
         }
         guard (try? base.verify { false }) != nil else { return }
-        // A store may list what it does not deliver.
+        // A store may list an object that it cannot deliver, so the failed read is repeated.
         if let offset = watch.failedOffset, (try? base.download(offset..<offset + 1)) == nil {
             return
         }
@@ -53,6 +55,7 @@ package struct ObjectCheck: Sendable {
         }
     }
 
+    /// Logs a change of the fault, and triggers a heartbeat that reports it.
     private func announce() {
         guard let (old, new) = watch.takeNews() else { return }
         if let new, new.code != old?.code {

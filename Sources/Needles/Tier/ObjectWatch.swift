@@ -1,20 +1,27 @@
 import Model
 import Synchronization
 
-/// What the reads and listings of one replica have shown of its objects, and when to look again.
+/// What reads and listings have shown about one replica's objects, and when to check them again.
 ///
-/// Wrong bytes from the store are kept here and not in the ``DamageList``. The next answer may be
-/// right, and a repair or a reconciliation must not give up a file meanwhile.
+/// A file is called changed if the store has returned wrong bytes for it. Such files are kept here
+/// and not in the ``DamageList``: the next answer may be right, and a repair or a reconciliation
+/// must not give up the file meanwhile.
 final class ObjectWatch: Sendable {
+    /// The time between two checks without a fault, and after a failed listing or read.
     private static let usualInterval = Duration.seconds(86_400),
         retryInterval = Duration.seconds(10)
+    /// The time between two checks of the volume that serves as its server's probe.
     private static let probeInterval = Duration.seconds(300)
+    /// The most changed files that are remembered.
     private static let changedLimit = 64
 
     private struct State {
+        /// The fault that the last listing of the objects has shown.
         var listing: ObjectFault? = .unchecked
+        /// The last read that failed, until a read at the same offset succeeds.
         var failedRead: (offset: UInt64, fault: ObjectFault)?
         var changed: Set<NeedleKey> = []
+        /// The fault that ``takeNews()`` has last returned.
         var announced: ObjectFault? = .unchecked
         var checkedAt: Duration?
         var checkedBucket: String?
@@ -32,6 +39,7 @@ final class ObjectWatch: Sendable {
     var failedOffset: UInt64? { state.withLock { $0.failedRead?.offset } }
     var changedKeys: [NeedleKey] { state.withLock { $0.changed.sorted() } }
 
+    /// Returns the worst fault: a loss, else an unreachable store, else a pending check.
     private func fault(in state: State) -> ObjectFault? {
         let all = [
             state.listing, state.failedRead?.fault,
@@ -40,14 +48,17 @@ final class ObjectWatch: Sendable {
         return all.first(where: \.isLoss) ?? all.first { $0 != .unchecked } ?? all.first
     }
 
+    /// Returns the message for a file whose bytes in the store are wrong.
     func change(of key: NeedleKey) -> String {
         "an object in \(folder.prefix) has changed, in needle \(hex(key))"
     }
 
+    /// Records the result of a listing; `nil` is a success.
     func noteListing(_ error: BaseError?) {
         state.withLock { $0.listing = error.map(ObjectFault.init) }
     }
 
+    /// Records the result of a read; `nil` is a success.
     func noteRead(at offset: UInt64, _ error: BaseError?) {
         state.withLock { state in
             if error != nil || state.failedRead?.offset == offset {
@@ -56,6 +67,7 @@ final class ObjectWatch: Sendable {
         }
     }
 
+    /// Records whether the store has returned the right bytes for a file.
     func note(_ key: NeedleKey, isIntact: Bool) {
         state.withLock { state in
             if isIntact {
@@ -66,7 +78,7 @@ final class ObjectWatch: Sendable {
         }
     }
 
-    /// Returns ``fault`` as of the last call and now, if they differ.
+    /// Returns the old and the new ``fault`` if it has changed since the last call.
     func takeNews() -> (old: ObjectFault?, new: ObjectFault?)? {
         state.withLock { state in
             let fault = fault(in: state)
@@ -75,7 +87,9 @@ final class ObjectWatch: Sendable {
         }
     }
 
-    /// Returns whether a check is due; if so, no other is until ``endCheck()``.
+    /// Returns whether a check is due.
+    ///
+    /// If so, the caller must run it and call ``endCheck()``; no other check begins until then.
     func beginCheck(now: Duration, bucket: String?, isProbe: Bool) -> Bool {
         let usual = isProbe ? Self.probeInterval : Self.usualInterval
         return state.withLock { state in

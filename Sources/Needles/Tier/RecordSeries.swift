@@ -1,10 +1,13 @@
 import Bytes
 package import Model
 
-/// Reads the records of many keys for a peer, with one download for neighbours in the object store.
+/// Reads the records of many keys for a peer, with one download for neighbors in the object store.
+///
+/// A run is the range of the base that the last download has loaded.
 package struct RecordSeries {
+    /// The size of the longest run, and of the widest gap between two records that a run bridges.
     private static let runBytes: UInt64 = 1 << 20, bridgedBytes: UInt64 = 64 << 10
-    /// The number of downloads after which the peer should get what there is.
+    /// The number of downloads after which the peer should get the records that were read so far.
     private static let downloadLimit = 16
 
     private let volume: Volume
@@ -16,7 +19,10 @@ package struct RecordSeries {
     /// Whether further reads could take so long that the peer times out.
     package var isSlow: Bool { downloads >= Self.downloadLimit }
 
-    /// Like `Volume.storedRecord`, given the keys that will be asked for next; blocks.
+    /// Returns the record of a key, like `Volume.storedRecord`; blocks.
+    ///
+    /// `following` are the keys that will be asked for next, whose records may be downloaded with
+    /// this one.
     package mutating func record(_ key: NeedleKey, before following: ArraySlice<NeedleKey>)
         throws(NeedleError) -> StoredRecord.Lookup
     {
@@ -28,6 +34,7 @@ package struct RecordSeries {
         return try volume.verified(record, of: key)
     }
 
+    /// Returns a record's bytes, if the current run contains them.
     private func bytes(of record: StoredRecord) -> ByteBuffer? {
         guard let run, run.data === record.data, run.start <= record.entry.offset else {
             return nil
@@ -36,6 +43,8 @@ package struct RecordSeries {
             at: Int(record.entry.offset - run.start), length: Int(record.length))
     }
 
+    /// Downloads a new run with the record `first`, and with as many of the following ones as lie
+    /// near it.
     private mutating func load(from first: StoredRecord, _ following: ArraySlice<NeedleKey>)
         throws(NeedleError)
     {

@@ -5,7 +5,7 @@ package struct UnconvertedFileName: Sendable, CustomStringConvertible {
     package enum Kind: Sendable, Hashable {
         case shard(Int)
         case index, journal, settings, checksums
-        /// The index and the settings during a conversion, under names that SeaweedFS ignores.
+        /// The kinds whose endings contain no number or id.
         case frozenIndex, frozenSettings
         /// An empty file that names the conversion for which the shards are frozen.
         case freeze(EncodingID)

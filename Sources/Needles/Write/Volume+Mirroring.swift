@@ -2,12 +2,13 @@ package import Bytes
 import Model
 import Synchronization
 
-/// The reads and writes with which a volume follows one on another site.
+/// The reads and writes with which a mirror copies a volume from one site to the other.
 extension Volume {
     /// Queues a change that replaces a file whatever its cookie, and keeps the start of its TTL.
     ///
-    /// The change fails unless the file has one of the `expected` fingerprints, if any are given; 0
-    /// stands for no file. It obeys the restrictions of a client's change, and is always synced.
+    /// The change fails unless the file has one of the `expected` fingerprints, where 0 stands for
+    /// no file. An empty list sets no condition. The change obeys the same restrictions as a
+    /// client's, and is always synced.
     package func apply(
         copy change: ReconciledChange, expecting expected: [UInt64],
         completion: @escaping @Sendable (Result<Void, NeedleError>) -> Void
@@ -15,9 +16,11 @@ extension Volume {
         enqueue(.copy(Operation.Copy(change: change, expected: expected, completion: completion)))
     }
 
-    /// Gives the volume the age of the one that it is a copy of, if it still has the given digest.
+    /// Sets the time of the volume's last upload to that of its original, if it still has the given
+    /// digest.
     ///
-    /// Blocks. Only the index stores the age. A volume with a TTL has its age from its records.
+    /// Blocks. Only the index stores this time. A volume with a TTL is left alone, because its
+    /// records determine its age.
     package func backdate(to second: UInt64, ifDigestIs digest: (sum: UInt64, files: UInt64))
         throws(NeedleError)
     {
@@ -34,16 +37,17 @@ extension Volume {
         if isEqual { try checkpoint() }
     }
 
-    /// The number and length of the data file, and the ``digest`` at that very length.
+    /// The number and length of the data file, and the ``digest`` of exactly that many bytes.
     package var head: (file: UInt64, end: UInt64, digest: (sum: UInt64, files: UInt64)?) {
         state.withLock {
             ($0.generation.number, $0.end, $0.tally?.complete.map { ($0.sum, $0.files) })
         }
     }
 
-    /// Returns the present states of the keys of the first `limit` records after an earlier ``head``.
+    /// Returns the current states of the keys that were written after an earlier ``head``.
     ///
-    /// Blocks. Returns `nil` if the data file was replaced, or a header disagrees with the index.
+    /// At most `limit` records are read, and `end` is the offset at which to continue. Blocks.
+    /// Returns `nil` if the data file was replaced, or a header disagrees with the index.
     package func changes(inFile file: UInt64, after offset: UInt64, limit: Int) throws(NeedleError)
         -> (states: [KeyState], end: UInt64)?
     {
@@ -65,9 +69,9 @@ extension Volume {
         return position <= end ? (states.values.sorted { $0.key < $1.key }, position) : nil
     }
 
-    /// Returns the cookie of a file or deleted file, and the Unix second after which it may go.
+    /// Returns the cookie of a live or deleted file, and the last Unix second before it expires.
     ///
-    /// Blocks, but reads neither the file's data nor a base.
+    /// Blocks, but reads neither the file's data nor a thin replica's base.
     package func identity(of state: KeyState) throws(NeedleError) -> (
         cookie: UInt32?, lastSecond: UInt64?
     ) {
@@ -86,7 +90,8 @@ extension Volume {
 }
 
 extension NeedleContent {
-    /// Appends the metadata in the form of a record, which keeps texts that are not UTF-8.
+    /// Appends the metadata in the format of a record's fields, which preserves text that is not
+    /// UTF-8.
     package func writeRecordFields(to buffer: inout ByteBuffer, appendTime: UInt64) {
         let time = min(appendTime, Counts.latestTime)
         Record.put(fieldsOf: self, volumeTTL: .none, now: time, clock: time, into: &buffer)

@@ -1,6 +1,7 @@
 /// The limits of a token that allows nothing but the upload of one new file.
 package struct UploadLimits: Sendable, Equatable {
-    /// The most types that a master puts into a token, which must fit into a URL.
+    /// The most content types that a master puts into a token, because the token must fit into a
+    /// URL.
     package static let typeLimit = 32
 
     /// The maximum size of the file; `nil` leaves it to the server.
@@ -29,7 +30,8 @@ package struct UploadLimits: Sendable, Equatable {
     /// Returns whether a file may be stored with this `Content-Type`.
     package func allows(type: String) -> Bool {
         guard let types else { return true }
-        // A browser obeys the last of several types, but `codecs=vp8,opus` has no second one.
+        // A header may list several types, and a browser obeys the last. A slash after a comma
+        // shows such a list, whereas a parameter such as `codecs=vp8,opus` has none.
         let hasSecondType = type.utf8.drop { $0 != UInt8(ascii: ",") }.contains(UInt8(ascii: "/"))
         let words = type.lowercased().prefix { $0 != ";" }.split(separator: " ")
         guard !hasSecondType, words.count == 1,

@@ -12,6 +12,8 @@ extension ConnectionHandler {
         }
     }
 
+    /// Starts to deliver the body of request `id` to `wanted`, which fails if the body is longer
+    /// than `limit`.
     func readBody(_ id: UInt64, limit: UInt64, _ wanted: BodyReader) {
         guard isCurrent(id), !hasResponded else { return wanted.fail(.disconnected) }
         guard case .waiting = reader else {
@@ -45,6 +47,7 @@ extension ConnectionHandler {
         }
     }
 
+    /// Returns the whole body if it is small and has already arrived, and otherwise `nil`.
     func takeArrivedBody(_ id: UInt64) -> ByteBuffer? {
         guard isCurrent(id), case .waiting = reader, case .length(let length) = framing,
             length <= BufferPool.smallBytes, let body = pending.readSlice(length: Int(length))
@@ -55,6 +58,7 @@ extension ConnectionHandler {
         return shared.copyBody(body)
     }
 
+    /// Stops delivering the body until a matching ``resumeReading(_:)``; pauses can nest.
     func pauseReading(_ id: UInt64) {
         if isCurrent(id) { pauses += 1 }
     }
@@ -108,6 +112,8 @@ extension ConnectionHandler {
         return true
     }
 
+    /// Gives up on the body if the client has stopped sending; always returns false, for no
+    /// progress.
     private func handleMissingInput() -> Bool {
         guard hasInputEnded else { return false }
         if case .discard = reader {
@@ -120,6 +126,7 @@ extension ConnectionHandler {
         return false
     }
 
+    /// Passes one piece of the body to the reader.
     private func deliver(_ piece: ByteBuffer, isLast: Bool) {
         bodyReceived += UInt64(piece.readableBytes)
         switch reader {
@@ -141,6 +148,7 @@ extension ConnectionHandler {
         }
     }
 
+    /// Counts discarded bytes, and gives up the connection when there have been too many.
     private func discard(_ count: Int) {
         discardLeft -= count
         if discardLeft < 0, !framing.isComplete {
@@ -235,6 +243,7 @@ extension ConnectionHandler {
         connection.fill(consume buffer, count: step)
     }
 
+    /// Accounts for `count` bytes that a fill has read into `buffer`.
     func filling(_ buffer: ByteBuffer, new count: Int) {
         lastProgress = shared.clock
         bodyReceived += UInt64(count)
@@ -255,6 +264,7 @@ extension ConnectionHandler {
         }
     }
 
+    /// Takes the buffer back at the end of a fill.
     func filled(_ buffer: consuming ByteBuffer) {
         isFilling = false
         if case .collect = reader {
@@ -280,6 +290,7 @@ extension ConnectionHandler {
         process()
     }
 
+    /// Tells the reader that the body is complete.
     private func finishBody() {
         let finished = reader
         var body = ByteBuffer()

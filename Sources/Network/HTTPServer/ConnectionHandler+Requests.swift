@@ -11,6 +11,7 @@ extension ConnectionHandler {
             if hasInputEnded { closeAfterWrites() }
             return false
         }
+        // On a new connection, another protocol that shares the port may take over.
         if requestID == 0, let takeover = shared.takeover, isTaken(by: takeover) { return false }
         // Stop serving pipelined requests while the client is not reading its responses.
         guard connection.isWritable, output.readableBytes < Limits.gatheredBytes else {
@@ -27,6 +28,7 @@ extension ConnectionHandler {
         return take(&begun, isFirstPart: false)
     }
 
+    /// Parses the received bytes; an incomplete head keeps its parser for the next ones.
     private func take(_ parser: inout HTTPHeadParser, isFirstPart: Bool) -> Bool {
         let received = pending
         let bytes = received.readableBytesUInt8Span
@@ -51,6 +53,8 @@ extension ConnectionHandler {
         return false
     }
 
+    /// Sets the connection up for a parsed request, and calls the handler unless the caller is
+    /// refused.
     private func begin(_ request: HTTPRequest) {
         startExchange()
         if isFromProxy { identifyClient(of: request) }
@@ -118,6 +122,7 @@ extension ConnectionHandler {
         bodyReceived = 0
     }
 
+    /// Resets the state that belongs to one request.
     private func startExchange() {
         requestID &+= 1
         phase = .serving

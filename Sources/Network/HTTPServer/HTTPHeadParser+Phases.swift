@@ -30,6 +30,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Parses the method, up to the blank after it.
     private mutating func takeMethod(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = index
         if holds(bytes, lineStart, HTTPHeadParser.get) { position = lineStart + 3 }
@@ -46,6 +47,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Parses the target, and notes where its first question mark (0x3f) begins the query.
     private mutating func takeTarget(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = index
         var question = self.question
@@ -81,6 +83,7 @@ extension HTTPHeadParser {
             phase = .line
             return true
         }
+        // Any other version must have the form `HTTP/1.x`; 0x30 is the digit 0, and 0x2e the dot.
         let expected: StaticString = "HTTP/"
         let available = min(bytes.count - lineStart, 5)
         for offset in 0..<available {
@@ -104,6 +107,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Decides by a line's first byte whether it is a header, or the empty line that ends the head.
     private mutating func beginLine(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         guard index < bytes.count else { return false }
         lineStart = index
@@ -122,6 +126,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Parses a header's name, up to its colon (0x3a).
     private mutating func takeName(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = EightBytes.skip(bytes, from: index) { $0.otherThanLettersAndHyphens }
         while position < bytes.count, bytes[position].isTokenByte { position += 1 }
@@ -135,6 +140,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Parses a header's value, up to its carriage return.
     private mutating func takeValue(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         var position = EightBytes.skip(bytes, from: index) { $0.below(blank) | $0.equal(to: 0x7f) }
         let count = bytes.count
@@ -164,6 +170,7 @@ extension HTTPHeadParser {
         return unsafe bytes.bytes.unsafeLoadUnaligned(fromByteOffset: index, as: T.self) == wanted
     }
 
+    /// Expects the line feed after a header, and records the header.
     private mutating func endLine(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         guard index < bytes.count else { return false }
         guard bytes[index] == lineFeed else { throw .malformed(.lineEnd) }
@@ -173,6 +180,7 @@ extension HTTPHeadParser {
         return true
     }
 
+    /// Expects the line feed of the empty line.
     private mutating func endHead(_ bytes: borrowing Span<UInt8>) throws(HeadError) -> Bool {
         guard index < bytes.count else { return false }
         guard bytes[index] == lineFeed else { throw .malformed(.lineEnd) }

@@ -2,7 +2,9 @@ public import Sockets
 
 /// The reverse proxies whose `X-Forwarded-For` header says who a request's client is.
 public struct TrustedProxies: Sendable {
-    /// A client behind a proxy; if the header is malformed, it has no address, and no list admits it.
+    /// The client of a proxied request.
+    ///
+    /// After a malformed header it has no `ip`, so no white list admits it.
     struct Client: Equatable {
         var address = "unknown"
         var ip: IPAddress?
@@ -15,7 +17,10 @@ public struct TrustedProxies: Sendable {
 
     func contains(_ address: IPAddress?) -> Bool { networks.admits(address) == true }
 
-    /// Returns the last entry of the header that is no proxy; the client may have made up the others.
+    /// Returns the client that an `X-Forwarded-For` header names: its last entry that is not a
+    /// trusted proxy.
+    ///
+    /// The entries before that one are ignored, because the client may have made them up.
     func client(in header: String, from proxy: Client) -> Client {
         var client = proxy
         for entry in header.split(separator: ",", omittingEmptySubsequences: false).reversed() {
@@ -26,9 +31,11 @@ public struct TrustedProxies: Sendable {
             } else if text.count(where: { $0 == ":" }) == 1 {
                 text = text.prefix { $0 != ":" }
             }
+            // An IPv6 address may end in a zone, as in `%eth0`.
             text = text.prefix { $0 != "%" }
             guard let ip = IPAddress(text) else { return Client() }
-            // The loopback of a proxy on another machine is that machine, and not this one.
+            // A loopback address that a remote proxy reports means the proxy's machine. It must not
+            // get the rights of a client on this machine.
             if !ip.isLoopback || client.ip?.isLoopback == true {
                 client = Client(address: String(text), ip: ip)
             }

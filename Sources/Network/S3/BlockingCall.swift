@@ -13,11 +13,13 @@ final class BlockingCall: ResponseReceiver, Sendable {
         var body: [UInt8] = []
     }
 
-    /// The room for an error document.
+    /// The smallest limit for a response body, which leaves room for an error document.
     private static let errorBytes = 64 << 10
 
     private let address: String
+    /// The most bytes that the response body may have.
     private let limit: Int
+    /// The part of the response that has arrived.
     private let received = Mutex<Response?>(nil)
     private let result = Mutex<Result<Response, ClientError>?>(nil)
     private let call = Mutex<OnLoop<ClientCall>?>(nil)
@@ -28,7 +30,9 @@ final class BlockingCall: ResponseReceiver, Sendable {
         limit = max(responseLimit, Self.errorBytes)
     }
 
-    /// Sends a request, and fails after `timeout` without progress, or once `isCancelled`.
+    /// Sends a request and waits for the whole response.
+    ///
+    /// Throws after `timeout` without progress, or once `isCancelled` returns `true`.
     func run(
         head: ByteBuffer, body: [UInt8], timeout: Duration, with client: HTTPClient, on loop: Loop,
         isCancelled: () -> Bool
@@ -60,6 +64,7 @@ final class BlockingCall: ResponseReceiver, Sendable {
         guard received.withLock({ $0?.body.count ?? 0 }) + piece.readableBytes <= limit else {
             return failed(.tooLarge(address, limit: UInt64(limit)))
         }
+        // Taking the response out of the mutex lets its body grow in place.
         var response = received.withLock { $0.take() }
         unsafe piece.withUnsafeReadableBytes { unsafe response?.body.append(contentsOf: $0) }
         received.withLock { $0 = response }
@@ -76,7 +81,8 @@ final class BlockingCall: ResponseReceiver, Sendable {
         finished.signal()
     }
 
-    /// Sends a body in pieces, each of which restarts the timeout, so that a slow link suffices.
+    /// Sends a body in pieces, each of which restarts the timeout, so that a slow link does not
+    /// time out.
     private final class Pieces: BodySource {
         private var rest: ArraySlice<UInt8>
 

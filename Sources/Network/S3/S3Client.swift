@@ -3,7 +3,7 @@ import HTTPClient
 package import Model
 package import Sockets
 
-/// Where a bucket is, and how to be admitted to it.
+/// The address of a bucket, and the credentials and TLS settings for it.
 package struct S3Settings: Sendable {
     package let url: BucketURL
     let signer: Signer
@@ -29,7 +29,8 @@ package struct S3Settings: Sendable {
 ///
 /// It uses four requests that every store has, and trusts neither ETags nor checksum headers.
 package struct S3Client: ObjectStore {
-    /// The room for a thousand objects with the longest keys.
+    /// The size limit for one page of a listing, which holds a thousand objects with the longest
+    /// keys.
     private static let pageBytes = 8 << 20
 
     private let transport = S3Transport()
@@ -67,6 +68,8 @@ package struct S3Client: ObjectStore {
             method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(end - 1)"],
             responseLimit: count)
         let bytes = try transport.send(request) { response, url throws(ObjectError) in
+            // The header has the form `bytes 0-9/100`. A store omits it if it sends the whole
+            // object.
             let range = response.head.header("content-range")?.split(separator: "/" as Character)
             if let size = range?.last.flatMap({ UInt64($0) }), size < end {
                 throw ObjectError(.missing, "it has only \(size) bytes in \(url)")
@@ -86,6 +89,7 @@ package struct S3Client: ObjectStore {
         var request = S3Request(
             method: "GET", query: ["list-type": "2", "prefix": prefix],
             responseLimit: Self.pageBytes)
+        // A store that repeats a continuation token would keep this loop running forever.
         var tokens: Set<String> = []
         while true {
             let page = try transport.send(request) { response, url throws(ObjectError) in

@@ -5,7 +5,7 @@ import Model
 /// One request to a bucket.
 struct S3Request: Sendable {
     let method: String
-    /// Empty for the bucket itself.
+    /// The object's key, which is empty for a request to the bucket itself.
     var key = ""
     var query: [String: String] = [:]
     /// Further headers by their lowercase names, which are all signed.
@@ -58,6 +58,8 @@ package struct Signer: Sendable, CustomReflectable {
         let digest = Self.hex(
             HashFunction.sha256.digest(Array(canonical.joined(separator: "\n").utf8)))
 
+        // The signature is a chain of HMACs, each keyed with the one before: four derive the
+        // signing key from the secret, and the last one signs the request's digest.
         let steps = [String(time.prefix(8)), region, "s3", "aws4_request"]
         let scope = steps.joined(separator: "/")
         let signature = (steps + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(digest)"]).reduce(

@@ -23,6 +23,8 @@ extension PeerChannels {
     }
 }
 
+/// Converts a read to and from its message, in which `query` numbers the kind of read; those
+/// numbers must not change.
 extension VolumeServerPb_ReadReplicaRequest {
     package init(_ read: PeerRead) {
         self.init()

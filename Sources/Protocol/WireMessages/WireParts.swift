@@ -2,7 +2,8 @@
 ///
 /// Most messages have only a first part, which saves them the allocation of a list.
 package struct WireParts: Sendable {
-    /// The length from which a byte field is shared; a shorter one is cheaper to copy.
+    /// The length from which a byte field becomes a part of its own; a shorter one is cheaper to
+    /// copy.
     package static let sharedBytes = 32 << 10
 
     package var first: [UInt8]

@@ -46,6 +46,7 @@ public enum Base64 {
         var bits: UInt32 = 0
         var count = 0
         for byte in text.utf8 {
+            // The cases are `A` to `Z`, `a` to `z`, `0` to `9`, `-` and `_`.
             let value: UInt8
             switch byte {
             case 0x41...0x5a: value = byte - 0x41

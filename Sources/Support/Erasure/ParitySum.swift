@@ -1,13 +1,18 @@
 import Model
 
-/// Checks the parity of a base while that is read in order, so that no page is fetched twice.
+/// Checks the parity of an encoded volume while its base is read in order, so that no page is
+/// fetched twice.
 ///
-/// The sum takes one block of memory for each parity shard. It only ever confirms rows:
-/// ``ShardReader/checkParity(of:)`` judges those that were read out of order or do not match.
+/// A row is one block of each shard. The type sums up the parity of a row's data pages as they
+/// pass, and compares it with the parity shards at the end of the row. That takes one block of
+/// memory for each parity shard.
+///
+/// The sum only confirms rows. ``ShardReader/checkParity(of:)`` must check those that were read out
+/// of order or did not match.
 package struct ParitySum: Sendable {
     private let format: ShardFormat
     private let blockPages: Int
-    /// The next page that the sum needs, counted through the base.
+    /// The next page that the sum needs, as a page number in the base.
     private var next = 0
     /// What the current row's pages so far contribute to each parity shard.
     private var sums: [[UInt8]] = []
@@ -43,6 +48,7 @@ package struct ParitySum: Sendable {
         if matches(row, in: source) { confirmedRows.insert(row) }
     }
 
+    /// Resets the sums to zero for a new row.
     private mutating func clear() {
         let length = blockPages * format.stride
         if sums.isEmpty { sums = Array(repeating: [], count: ratio.total - ratio.data) }
@@ -52,6 +58,7 @@ package struct ParitySum: Sendable {
         }
     }
 
+    /// Fetches a row's parity pages, and returns whether they equal the sums.
     private func matches(_ row: Int, in source: any PageSource) -> Bool {
         let start = row * blockPages
         let parity = ratio.data..<ratio.total

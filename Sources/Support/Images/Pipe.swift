@@ -11,6 +11,7 @@ struct Pipe: Sendable {
 
     let descriptor: CInt
 
+    /// Reads exactly `count` bytes.
     func read(_ count: Int, until deadline: ContinuousClock.Instant?) throws(Failure) -> ByteBuffer
     {
         var buffer = ByteBuffer(capacity: count)
@@ -24,6 +25,7 @@ struct Pipe: Sendable {
         return buffer
     }
 
+    /// Reads until `room` is full.
     func fill(
         _ room: UnsafeMutableRawBufferPointer, until deadline: ContinuousClock.Instant?
     ) throws(Failure) {
@@ -49,6 +51,8 @@ struct Pipe: Sendable {
     }
 
     /// Repeats `call`, passing the current offset, until `count` bytes have been transferred.
+    ///
+    /// Whenever the pipe is not ready, this waits for the `poll` event `event`.
     private func transfer(
         _ count: Int, when event: CInt, until deadline: ContinuousClock.Instant?,
         _ call: (Int) -> Int

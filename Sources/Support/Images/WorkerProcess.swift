@@ -47,6 +47,7 @@ final class WorkerProcess: Sendable {
         guard status == .ready else { throw failure(status, payload) }
     }
 
+    /// Writes bytes to the worker's input.
     func send(_ bytes: ByteBuffer) throws(ImageFailure) {
         do {
             try input.write(bytes, until: .now + timeout)
@@ -70,6 +71,7 @@ final class WorkerProcess: Sendable {
         }
     }
 
+    /// Reads the worker's next reply: its status and its payload.
     private func reply() throws(ImageFailure) -> (WorkerReply.Status, ByteBuffer) {
         let deadline = ContinuousClock.now + timeout
         do {
@@ -82,6 +84,7 @@ final class WorkerProcess: Sendable {
         throw ImageFailure(.crashed, "worker \(pid) sent a malformed reply")
     }
 
+    /// Returns the failure that a reply reports, or that an unexpected reply amounts to.
     private func failure(_ status: WorkerReply.Status, _ payload: ByteBuffer) -> ImageFailure {
         // Sanitize the message, because decoders may quote bytes from the file.
         let printable = payload.readableBytesView.map { (0x20..<0x7f).contains($0) ? $0 : 0x20 }
@@ -97,6 +100,7 @@ final class WorkerProcess: Sendable {
         }
     }
 
+    /// Kills the worker after a failed transfer, and returns a failure that says what became of it.
     private func failure(_ error: Pipe.Failure) -> ImageFailure {
         kill(pid, SIGKILL)
         guard error == .closed else {

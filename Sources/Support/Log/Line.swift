@@ -38,6 +38,7 @@ extension Logger {
         func isPlain(_ letter: Unicode.Scalar) -> Bool {
             switch letter.value {
             case 0..<0x20, 0x7f..<0xa0, 0x2028, 0x2029: false
+            // These are the quotation mark and the backslash.
             case 0x22, 0x5c: !inQuotes
             default: true
             }
@@ -59,6 +60,7 @@ extension Logger {
         return escaped
     }
 
+    /// Returns a level's name in the JSON format.
     private static func name(_ level: Level) -> String {
         switch level {
         case .trace, .debug: "DEBUG"
@@ -69,6 +71,7 @@ extension Logger {
         }
     }
 
+    /// Returns a level's label in the text format; all labels have five characters.
     private static func mark(_ level: Level) -> String {
         switch level {
         case .trace: "trace"
@@ -93,6 +96,7 @@ extension Logger {
     private static func time(secondsAgo: Int64, isUniversal: Bool) -> String {
         var time = timespec()
         unsafe clock_gettime(CLOCK_REALTIME, &time)
+        // Adding 1000 and dropping the first digit pads the number to three digits.
         let milliseconds = String(1000 + time.tv_nsec / 1_000_000).dropFirst()
         let second = text(time.tv_sec - Int(secondsAgo), isUniversal: isUniversal)
         return "\(second).\(milliseconds)\(isUniversal ? "Z" : "")"
@@ -114,6 +118,7 @@ extension Logger {
     }
 }
 
+/// The process's standard error, which is written through ``LogQueue`` if there is one.
 enum StandardError {
     /// Writes a line in one system call if possible, so that concurrent lines do not interleave.
     static func write(_ line: String) {

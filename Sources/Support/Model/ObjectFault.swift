@@ -1,8 +1,9 @@
-/// Why a replica of a tiered volume cannot vouch for its objects.
+/// Why a replica of a tiered volume cannot confirm that its objects are readable.
 ///
-/// The cases are boxed, because the leader has room for one in the status of every replica.
+/// The enum is indirect, because the leader keeps an optional one for every replica, which should
+/// be small.
 package indirect enum ObjectFault: Sendable, Hashable, CustomStringConvertible {
-    /// The replica has just been opened.
+    /// The replica has just been opened, and has not listed its objects yet.
     case unchecked
     case unreachable(String)
     /// The store lacks an object, or has returned other bytes than it was given.
@@ -18,6 +19,7 @@ package indirect enum ObjectFault: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
+    /// The number by which a heartbeat names the fault.
     package var code: UInt32 {
         switch self {
         case .unchecked: 1

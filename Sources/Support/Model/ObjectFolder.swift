@@ -1,4 +1,5 @@
-/// The place of one base in the bucket, where its parts are `weed/<volume>/<encoding>/<number>`.
+/// The folder in the bucket that holds one tiered volume's base, as parts named
+/// `weed/<volume>/<encoding>/<number>`.
 ///
 /// The name leaves out the collection, which can be renamed.
 package struct ObjectFolder: Sendable, Hashable {
@@ -29,6 +30,7 @@ package struct ObjectFolder: Sendable, Hashable {
     package var prefix: String { "\(Self.root)\(volume)/\(Encoding.name(of: encoding))/" }
 
     package func key(ofPart number: UInt64) -> String {
+        // Adding the limit and dropping the leading 1 pads the number to six digits.
         prefix + String(Self.partLimit + number).dropFirst()
     }
 }

@@ -1,6 +1,6 @@
 /// The bucket that holds the bases of tiered volumes, as a volume server uses it.
 ///
-/// There is no way to delete, because a cluster that was started from copied disks shares the
+/// The protocol has no delete, because a cluster that was started from copied disks shares the
 /// original's objects. Calls block, retry by themselves, and may come from several threads.
 package protocol ObjectStore: Sendable {
     /// The bucket that the settings name, or `nil` without settings.
@@ -20,6 +20,7 @@ extension ObjectStore {
     package var isConfigured: Bool { location != nil }
 }
 
+/// An object in the listing of a bucket.
 package struct ListedObject: Sendable, Equatable {
     package let key: String
     package let size: UInt64
@@ -48,6 +49,7 @@ package struct ObjectError: Error, Sendable, Equatable, CustomStringConvertible 
         case missing
         /// Another attempt would get the same answer.
         case refused
+        /// The store has not answered properly, and a later attempt may succeed.
         case unavailable
     }
 

@@ -13,10 +13,11 @@ package struct VacuumReserve: Sendable, Hashable {
         self.shards = min(shards, Self.limit)
     }
 
-    /// Creates the reserve for the largest needs among the volumes of a directory.
+    /// Creates the reserve of a directory from the largest needs among its volumes.
     ///
-    /// The vacuum of an encoded volume first decodes it beside one of its thin replicas. A disk
-    /// whose ``volumeSize(onDiskOf:)`` is too small for that leaves the `decoding` to the others.
+    /// `compaction` is the room that a plain volume's vacuum needs. `decoding` is the room in which
+    /// an encoded volume's vacuum first decodes it, beside one of its thin replicas. It counts only
+    /// up to 1.5 times `volumeSize`, so that a small disk leaves large decodes to other disks.
     package init(compaction: UInt64, decoding: UInt64, shards: UInt64, volumeSize: UInt64) {
         // A full volume may have grown past its limit by the uploads of one heartbeat.
         let limit = min(volumeSize, Self.limit) / 2 * 3
@@ -30,7 +31,8 @@ package struct VacuumReserve: Sendable, Hashable {
             shards: directories.reduce(0) { $0 + $1.shards })
     }
 
-    /// Returns the size at which a volume is full on a disk of `bytes`, if its limit is larger.
+    /// Returns the size at which a volume counts as full on a disk of `bytes`, even below its size
+    /// limit.
     ///
     /// A vacuum needs as much free space as the volume has live data, so one large volume would
     /// leave half of its disk unusable.

@@ -31,7 +31,7 @@ package struct Chart {
             """
     }
 
-    /// Draws consecutive periods, from the start of the first to the end of the last.
+    /// Draws the line and the area for a run of periods that all have values.
     private func shape(_ run: Range<Int>, peak: Double) -> HTML {
         func x(_ position: Double) -> Int {
             Int(position / Double(values.count) * Double(Self.width))

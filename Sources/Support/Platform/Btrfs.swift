@@ -21,7 +21,7 @@ package enum Btrfs {
 extension Disk {
     /// Creates a file for synced appends, which btrfs overwrites in place, as after `chattr +C`.
     ///
-    /// Each synced append rewrites the last block, and btrfs would keep the old one for as long as
+    /// Each synced append rewrites the last block, and btrfs would otherwise keep the old one while
     /// any block of its extent is in use.
     package func createDataFile(_ path: String, _ mode: OpenMode = .createOrTruncate)
         throws(DiskError) -> any DiskFile
@@ -33,7 +33,8 @@ extension Disk {
 }
 
 extension DiskFile {
-    /// Whether a truncation frees all blocks behind it; btrfs keeps an extent that it only shortens.
+    /// Whether a truncation frees all blocks beyond the new end; btrfs keeps an extent that it only
+    /// shortens.
     package var freesTruncatedBlocks: Bool {
         systemDescriptor.map { weed_file_system_of($0).type != Btrfs.type } ?? true
     }

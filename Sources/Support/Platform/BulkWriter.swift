@@ -9,7 +9,8 @@ import Synchronization
 package final class BulkWriter: Sendable {
     /// Says when and how a writer uses direct I/O.
     package struct Policy: Sendable {
-        /// The first bytes go through the page cache, so that a small file needs no buffer.
+        /// The number of bytes that go through the page cache first, so that a small file needs no
+        /// buffer.
         package var cachedBytes = 8 << 20
         /// Whether a write may still be in progress when a call returns, or the writer is dropped.
         package var writesBehind = true
@@ -31,7 +32,7 @@ package final class BulkWriter: Sendable {
     /// Whether bytes have bypassed the page cache, so that reading them needs the disk.
     package var isDirect: Bool { state.withLock { $0.isDirect } }
 
-    /// Takes bytes for any offset; only consecutive ones can be written directly.
+    /// Writes or buffers bytes for any offset; only consecutive writes can bypass the page cache.
     package func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         try unsafe bytes.withUnsafeBytes { bytes throws(DiskError) in
             try attempt { state throws(DiskError) in try unsafe state.write(bytes, at: offset) }
@@ -46,6 +47,8 @@ package final class BulkWriter: Sendable {
         }
     }
 
+    /// Runs `body` unless an earlier call has failed, and throws the first error that any call has
+    /// had.
     private func attempt(_ body: (inout State) throws(DiskError) -> Void) throws(DiskError) {
         let failure = state.withLock { state in
             do throws(DiskError) {
@@ -60,14 +63,21 @@ package final class BulkWriter: Sendable {
 
     private struct State: Sendable {
         let file: any DiskFile
+        /// The policy, which is `nil` if the file cannot or should not use direct I/O.
         var policy: Policy?
+        /// The writer for direct I/O.
+        ///
+        /// Its buffer has two halves, so that one fills while the other is written.
         var direct: DirectWriter?
         var isDirect = false
         var failure: DiskError?
+        /// The bytes that have gone through the page cache since direct I/O was last opened.
         var cachedBytes = 0
-        /// The bytes of the buffer that belong just before `end`; the other half may be in use.
+        /// The range of the buffer that has yet to be written; in the file, it ends at `end`.
         var staged = 0..<0
+        /// The file offset after the last byte that was accepted.
         var end: UInt64 = 0
+        /// The write of the buffer's other half, while it is in progress.
         var pending: BackgroundCall<Void>?
 
         mutating func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(DiskError) {
@@ -78,6 +88,8 @@ package final class BulkWriter: Sendable {
             let page = direct.buffer.geometry.pageBytes
             let half = direct.buffer.geometry.halfBytes
             var done = 0
+            // Direct I/O must begin at a page boundary, so the bytes before it go through the
+            // cache.
             if staged.isEmpty, case let inner = Int(end % UInt64(page)), inner > 0 {
                 done = min(page - inner, bytes.count)
                 try unsafe writeCached(.init(rebasing: bytes[..<done]))
@@ -106,10 +118,12 @@ package final class BulkWriter: Sendable {
             guard direct == nil, let policy, cachedBytes >= policy.cachedBytes else { return }
             direct = DirectBuffer(policy.geometry).flatMap { DirectWriter(file, through: $0) }
             if direct == nil { self.policy = nil } else { isDirect = true }
-            // A caller that flushes often would pay for a new buffer each time.
+            // The count starts again, or a caller that flushes often would pay for a new buffer
+            // each time.
             cachedBytes = 0
         }
 
+        /// Writes the half of the buffer that has just become full, and switches to the other half.
         private mutating func writeStaged(through direct: DirectWriter) throws(DiskError) {
             try pending.take()?.wait()
             let range = staged

@@ -1,10 +1,11 @@
 import Glibc
 
-/// The file systems that should be mounted, and those that are.
+/// Finds the mount points of `/etc/fstab` on which nothing is mounted.
 ///
-/// A directory that is created below a bare mount point looks like a first start, and its files
-/// disappear when the disk is mounted.
+/// A data directory that is created below such a bare mount point looks like a first start, and its
+/// files disappear when the disk is mounted.
 package struct MountTable {
+    /// The bare mount points, without symbolic links.
     private let absent: [String]
 
     /// Takes the texts of `/etc/fstab` and `/proc/self/mounts`.
@@ -25,6 +26,7 @@ package struct MountTable {
             + "or create the directory to do without that disk"
     }
 
+    /// Returns the bare mount point below which `path` lies, if there is one.
     func bareMountPoint(above path: String) -> String? {
         let parts = PathText.components(Self.resolved(path))
         return absent.first { parts.starts(with: PathText.components($0)) }
@@ -33,6 +35,7 @@ package struct MountTable {
     private static func mountPoints(in table: String) -> [String] {
         table.split(separator: "\n").compactMap { line in
             let fields = line.split { $0 == " " || $0 == "\t" }
+            // The fields are the device, the mount point and the type of the file system.
             guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"),
                 fields[2] != "swap"
             else { return nil }
@@ -44,7 +47,7 @@ package struct MountTable {
         }
     }
 
-    /// Returns an absolute path, without links as far as it exists.
+    /// Returns `path` as an absolute path, with the symbolic links of its existing part resolved.
     private static func resolved(_ path: String) -> String {
         let parts = PathText.components(path)
         for count in (0...parts.count).reversed() {

@@ -82,6 +82,8 @@ final class PosixFile: DiskFile {
             unsafe iovec(
                 iov_base: UnsafeMutableRawPointer(mutating: $0.baseAddress), iov_len: $0.count)
         }
+        // `first` is the first buffer that is not written completely. A short write may end within
+        // it.
         var first = 0
         while unsafe first < vectors.count {
             let count = unsafe vectors.withUnsafeBufferPointer { all in
@@ -171,6 +173,7 @@ final class PosixFile: DiskFile {
         }
     }
 
+    /// Copies the source's bytes from `start` up to `end` by reading and writing them.
     private func copyThroughBuffer(
         from source: PosixFile, at start: off_t, to target: off_t, end: off_t
     ) throws(DiskError) {

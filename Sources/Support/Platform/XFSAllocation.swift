@@ -20,6 +20,8 @@ struct XFSAllocation: ~Copyable {
     private let allocatedEnd = Atomic(XFSAllocation.smallestStep)
     private let isEnabled: Atomic<Bool>
 
+    /// Creates the state for an open file.
+    ///
     /// A new file needs no steps until it is preallocated, because XFS trims it when it is closed.
     init(isExistingFile: Bool) { isEnabled = Atomic(isExistingFile) }
 
@@ -28,21 +30,24 @@ struct XFSAllocation: ~Copyable {
         min(max(length / 64, smallestStep), largestStep)
     }
 
+    /// Allocates the next step if a write passes the end of what is allocated.
     func willWrite(_ descriptor: CInt, at offset: UInt64, length: UInt64) {
         let end = offset + length
         guard end > allocatedEnd.load(ordering: .relaxed), isEnabled.load(ordering: .relaxed)
         else { return }
         let system = weed_file_system_of(descriptor)
         guard system.type == Self.type else { return allocatedEnd.store(.max, ordering: .relaxed) }
-        // The last free space must suffice for the deletes of all volumes.
+        // A step takes at most 1/256 of the free space, which must suffice for the deletes of all
+        // volumes.
         let step = min(Self.step(after: end), system.available_blocks * system.block_bytes / 256)
         guard weed_reserve(descriptor, off_t(offset), off_t(length + step)) == 0 else { return }
         allocatedEnd.store(end + step, ordering: .relaxed)
     }
 
-    /// Gives an empty file an extent size hint, which shows later that its reservation is wanted.
+    /// Gives an empty file an extent size hint before space is reserved for it.
     ///
-    /// XFS never allocates ahead of a file that has such a hint.
+    /// XFS never allocates ahead of a file that has such a hint. The hint also tells
+    /// `releaseSpeculativeSpace()` after a restart that the reservation was intended.
     func willReserve(_ descriptor: CInt, at offset: UInt64) {
         isEnabled.store(true, ordering: .relaxed)
         guard offset == 0 else { return }
@@ -53,7 +58,7 @@ struct XFSAllocation: ~Copyable {
 
     func didReserve(upTo end: UInt64) { allocatedEnd.max(end, ordering: .relaxed) }
 
-    /// Truncation frees all blocks beyond the end.
+    /// Forgets the allocation, because a truncation frees all blocks beyond the end.
     func didTruncate() { allocatedEnd.store(Self.smallestStep, ordering: .relaxed) }
 }
 
@@ -71,13 +76,13 @@ extension DiskFile {
         else { return }
         let length = UInt64(status.st_size)
         let taken = UInt64(status.st_blocks) * 512
-        // This allows for rounding, and for the blocks that list the extents.
+        // The margin allows for rounding, and for the blocks that list the extents.
         let used = length + length / 1024 + XFSAllocation.smallestStep
         let largestExtent = system.block_bytes << 21
         guard taken > used + XFSAllocation.step(after: length),
             taken <= used + min(2 * length, largestExtent)
         else { return }
-        // Only the owner may set the time, so find that out before the truncation changes it.
+        // Only the owner may set the times, so this is tried before the truncation changes them.
         let times = [status.st_atim, status.st_mtim]
         guard unsafe futimens(descriptor, times) == 0 else { return }
         try? truncate(to: length)

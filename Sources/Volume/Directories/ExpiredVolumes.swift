@@ -24,7 +24,7 @@ final class ExpiredVolumes: Sendable {
         feed = store.makeChangeFeed()
     }
 
-    /// Returns the volumes deleted within the last ``Expiry/reportedSeconds``, for heartbeats to
+    /// Returns the volumes deleted within the last ``reportedSeconds``, for heartbeats to
     /// report as expired.
     func recentlyDeleted(now: UInt64) -> [VolumeID] {
         deletedAt.withLock { times in

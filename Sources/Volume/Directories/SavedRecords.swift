@@ -4,14 +4,18 @@ import Platform
 import ReplicaControl
 import Synchronization
 
-/// Lists the `.torn-*` and `.displaced-*` files whose replica has left their directory.
+/// Lists the `.torn-*` and `.displaced-*` files whose replica is no longer in their directory.
 ///
-/// They may hold the only version of a file, so they are never deleted automatically. The leader
-/// names those whose volume is gone altogether, or deleted content would stay on disk unnoticed.
+/// Such files hold records that were set aside after a crash or by a merge. They may have the only
+/// version of a file, so they are never deleted automatically. The leader reports those whose
+/// volume is gone altogether, because deleted content would otherwise stay on disk unnoticed.
 final class SavedRecords: Sendable {
+    /// The files, by directory.
     private let found = Mutex<[String: [(path: String, volume: VolumeID)]]>([:])
 
-    /// The files for a heartbeat; those beyond its limit appear once others have been removed.
+    /// The paths of the files with their volumes, for a heartbeat.
+    ///
+    /// Those beyond its limit appear once others have been removed.
     var reported: [String: VolumeID] {
         let all = found.withLock { $0 }.sorted { $0.key < $1.key }.flatMap(\.value)
         return Dictionary(all.prefix(ServerCondition.savedRecordLimit).map { ($0, $1) }) { $1 }

@@ -62,6 +62,7 @@ extension Responder {
         }
     }
 
+    /// Sends a response without a body.
     package func respondEmpty(
         _ exchange: Exchange, to request: HTTPRequest, _ status: HTTPStatus,
         headers extra: (inout HeaderWriter) -> Void = { _ in }

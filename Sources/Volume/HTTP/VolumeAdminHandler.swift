@@ -1,6 +1,6 @@
 package import HTTPServer
 
-/// Serves the paths that name no file; `VolumeAPI` implements it.
+/// Serves a volume server's paths that name no file; `VolumeAPI` implements it.
 package protocol VolumeAdminHandler: Sendable {
     init(service: VolumeService)
 

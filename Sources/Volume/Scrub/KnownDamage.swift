@@ -7,8 +7,9 @@ package struct KnownDamage {
 
     /// Returns the files that reads or `volumes` know to be damaged, each with a description.
     ///
-    /// A damaged record may have lost its cookie, and a client may ask with a wrong one. Each key
-    /// appears once, with cookie 0 unless exactly one other is known; a restore accepts both.
+    /// One key may be reported with several cookies, because a damaged record may have lost its
+    /// own, and a client may ask with a wrong one. The result has each key once: with its cookie if
+    /// exactly one is known, and otherwise with cookie 0, which a restore also accepts.
     package func files(in volumes: [Volume]) -> [FileID: String] {
         var damaged = service.reads.failures.damaged(in: service.store)
         for last in volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }

@@ -8,6 +8,7 @@ final class BaseSources: Sendable {
     private struct State {
         /// `nil` during startup, and after shutdown, which ends the cycle through the store.
         var host: ShardHost?
+        /// The bases that were asked for while there was no host.
         var deferred: [Deferred] = []
         var isInUse = false
         var tiered: Set<VolumeID> = []
@@ -18,7 +19,7 @@ final class BaseSources: Sendable {
     /// Whether any base has been asked for.
     var isInUse: Bool { state.withLock { $0.isInUse } }
 
-    /// The volumes that have been on objects since the server started.
+    /// The volumes whose base has been in the object store at some time since the server started.
     var tiered: Set<VolumeID> { state.withLock { $0.tiered } }
 
     /// Connects the bases of the replicas that are open already, and all later ones, to `host`.
@@ -33,6 +34,7 @@ final class BaseSources: Sendable {
         }
     }
 
+    /// Returns the source of a replica's base, which is a stand-in while there is no host.
     func source(_ name: VolumeName, _ encoding: Encoding) -> any BaseSource {
         let deferred = Deferred(name.id, encoding)
         let host = state.withLock { state in
@@ -44,6 +46,7 @@ final class BaseSources: Sendable {
         return host?.base(encoding, of: name.id) ?? deferred
     }
 
+    /// Stands in for a base until the host exists; reads fail until then.
     private final class Deferred: BaseSource {
         let volume: VolumeID
         let encoding: Encoding

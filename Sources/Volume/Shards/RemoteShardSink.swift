@@ -79,6 +79,7 @@ final class RemoteShardSink: ShardSink {
         try call.result.withLock { $0 }?.get() != nil
     }
 
+    /// Waits for the next signal from the call's task, and cancels the call if none comes in time.
     private func wait() throws(StepError) {
         guard !call.wakeups.wait(RemoteShardSink.timeout) else { return }
         cancel()

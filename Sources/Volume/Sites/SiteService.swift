@@ -4,13 +4,16 @@ package import ReplicaControl
 package import Replication
 import Synchronization
 
-/// A volume server's part in a mirror.
+/// A volume server's part in a mirror: it obeys and stores the site's role, takes copies, and lists
+/// changes.
 package final class SiteService: Sendable {
     package let intake: CopyIntake
     private let host: ReplicaHost
     private let directories: Directories
+    /// Writes a role to the server's directories, and returns whether it is durable.
     private let save: @Sendable (SiteState) -> Bool
-    /// The feed is made when a mirror first asks, so that other servers pay nothing for it.
+    /// The feed, which is created when a mirror first asks, so that other servers pay nothing for
+    /// it.
     private let feed = Mutex<ReplicaFeed?>(nil)
 
     init(_ path: WritePath, _ configuration: VolumeConfiguration) {
@@ -24,7 +27,8 @@ package final class SiteService: Sendable {
         host.site.noteStored(configuration.site)
     }
 
-    /// Obeys and stores the role in a heartbeat's response; after a failure, the next one tries again.
+    /// Obeys and stores the role in a heartbeat's response; after a failure, the next response
+    /// tries again.
     func take(_ state: SiteState) async {
         host.obey(state)
         let newest = host.site.obeyed
@@ -34,7 +38,8 @@ package final class SiteService: Sendable {
         host.site.noteStored(newest)
     }
 
-    /// A full disk is a usual reason for a switchover, so the role may take the disk's reserve.
+    /// Stores a role, if necessary in the disk's reserve, because a full disk is a common reason
+    /// for a switchover.
     private func store(_ state: SiteState) -> Bool {
         if save(state) { return true }
         directories.store.releaseReserves()

@@ -8,7 +8,8 @@ import Shards
 import Replication
 import WireMessages
 
-/// The volumes, clocks and network that a server's ``UnconvertedHost`` runs on.
+/// The real volumes, clocks and network for a server's ``UnconvertedHost``, which serves
+/// SeaweedFS's shards.
 struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
     /// How long a holder may take before its bytes are computed from other shards.
     private static let quickTimeout = Duration.milliseconds(500)
@@ -26,6 +27,7 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
         }
     }
 
+    /// Returns the servers that hold a volume's shards; without a master, that is only this one.
     func servers(of id: VolumeID) throws(StepError) -> [PeerAddress] {
         guard let master else { return [PeerAddress(base.address.url)].compactMap(\.self) }
         return try lookUp { try await Self.servers(of: id, accordingTo: master) }
@@ -54,6 +56,7 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
         return try lookUp { try await master.unconvertedLocations(of: id) }
     }
 
+    /// Runs a call to the master, and blocks for its result.
     private func lookUp<R: Sendable>(_ call: @escaping @Sendable () async throws -> R)
         throws(StepError) -> R
     {
@@ -61,6 +64,7 @@ struct ServerUnconvertedEnvironment: UnconvertedEnvironment {
             .mapError { StepError(.unreachable, $0.description) }.get()
     }
 
+    /// Sends requests to other holders in parallel, and blocks for their replies.
     func send(_ calls: [UnconvertedCall], isPatient: Bool) -> [Result<UnconvertedReply, StepError>]
     {
         let timeout = isPatient ? Self.patientTimeout : Self.quickTimeout
@@ -164,6 +168,7 @@ extension RPCClient {
         return reply
     }
 
+    /// Fetches one page of a holder's journal of deleted keys, from the entry `firstKey` on.
     private func journalPage(of name: VolumeName, at firstKey: Int) async throws -> [UInt8] {
         let start = firstKey * UnconvertedJournal.keyBytes
         let length = UnconvertedJournal.pageKeys * UnconvertedJournal.keyBytes

@@ -1,12 +1,13 @@
 import Access
 import HTTPServer
 
-/// Holds an upload to the ``UploadLimits`` of its token, which an untrusted client may hold.
+/// Enforces the ``UploadLimits`` of an upload's token, whose holder may be an untrusted client.
 enum LimitedUpload {
     /// The query parameters that change nothing about the stored file.
     private static let parameters: Set = ["jwt", "pretty", "fsync", "proxied"]
 
-    /// Names what a request has beyond a plain file, if anything.
+    /// Returns what a request has beyond a plain file, worded for an error message, or `nil` if it
+    /// has nothing.
     static func excess(of request: HTTPRequest) -> String? {
         if let item = request.query.items.first(where: { !parameters.contains($0.name) }) {
             return "the parameter \(item.name.prefix(64))"
@@ -17,10 +18,11 @@ enum LimitedUpload {
         return request.hasHeader(prefix: "seaweed-") ? "Seaweed- headers" : nil
     }
 
-    /// Returns why a file with these headers is refused, if it is.
+    /// Returns why a file with these headers is refused, or `nil` if it is allowed.
     static func refusal(of headers: MultipartHeaders, _ head: UploadHead) -> UploadError? {
         guard let limits = head.limits else { return nil }
-        // A compressed file could be of any size when it is read.
+        // A compressed file could expand to any size when it is read, so the size limit would not
+        // hold.
         guard headers.coding == ContentCoding() else {
             return .beyondToken(415, "a Content-Encoding")
         }

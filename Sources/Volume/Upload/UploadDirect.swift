@@ -120,6 +120,7 @@ final class DirectUpload: Sendable {
         }
     }
 
+    /// Stores the file of a multipart form, or hands it to the general path.
     private func take(_ part: WholePart) {
         let name = UploadRules.baseName(part.headers.filename)
         let mime = UploadRules.mime(sent: part.headers.contentType, name: name, isRaw: false)
@@ -136,12 +137,17 @@ final class DirectUpload: Sendable {
         }
     }
 
+    /// Returns whether the name and the type need no truncation, and the file needs no rotation.
     private func isStoredAsSent(name: String, mime: String) -> Bool {
         max(name.utf8.count, mime.utf8.count) <= UploadRules.textLimit
             && !(handler.configuration.fixesOrientation
                 && UploadRules.isJPEG(name: name, mime: mime))
     }
 
+    /// Writes the file and responds.
+    ///
+    /// A volume without other replicas is written directly, and any other through the
+    /// ``WritePath``.
     private func store(_ data: ByteBuffer, name: String, mime: String) {
         let size = UInt64(data.readableBytes)
         guard let admission = handler.replicas.admitAlone(volume) else {

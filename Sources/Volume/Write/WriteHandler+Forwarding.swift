@@ -123,6 +123,9 @@ extension WriteHandler {
         }
     }
 
+    /// Sends a delete to the first of `locations` that accepts a connection.
+    ///
+    /// `problem` is the error of the previous attempt.
     private func forwardDelete(
         _ request: HTTPRequest, _ exchange: Exchange, _ id: FileID, _ locations: [String],
         problem: String?

@@ -4,12 +4,14 @@ import Model
 import Platform
 import ReplicaControl
 
-/// The leader's routes by which `weed backup` reports a run, and forgets a schedule.
+/// The leader's routes by which `weed backup` reports a run, and `weed backup forget` removes a
+/// schedule.
 struct BackupRoutes {
     /// The maximum length of each part of a schedule's name, in bytes.
     private static let nameLimit = 1024
-    /// The numbers of Unicode scalars that are kept of an error, and of a host name or run id.
+    /// The number of Unicode scalars that are kept of an error.
     private static let errorLimit = 400
+    /// The number of Unicode scalars that are kept of a host name or run id.
     private static let wordLimit = 64
 
     let core: MasterCore
@@ -36,6 +38,7 @@ struct BackupRoutes {
         return try await change(name, parameters) { all throws(Refusal) in try all.forget(name) }
     }
 
+    /// Applies `body` to the stored schedules, and commits the result.
     private func change(
         _ name: BackupSchedule.Name, _ parameters: Parameters,
         _ body: (inout BackupSchedules) throws(Refusal) -> Void
@@ -50,6 +53,7 @@ struct BackupRoutes {
         }
     }
 
+    /// Reads the name of a schedule from a request.
     private func name(_ parameters: Parameters) throws(Refusal) -> BackupSchedule.Name {
         guard parameters["directory"].utf8.first == UInt8(ascii: "/") else {
             throw Refusal(400, "directory must be an absolute path")

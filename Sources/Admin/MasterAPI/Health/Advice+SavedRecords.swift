@@ -5,7 +5,8 @@ import ReplicaControl
 import Pages
 
 extension Advice {
-    /// Names the files that still hold records of volumes that were deleted or have expired.
+    /// The note about files in which servers have set records aside, for volumes that have since
+    /// been deleted or expired.
     var savedRecords: HealthIssue? {
         guard only == nil else { return nil }
         let lines = view.topology.sortedServers.flatMap { server in

@@ -24,6 +24,7 @@ struct ClusterView {
     }
 
     let masters: MastersView
+    /// The health of the volumes, which is `nil` unless this master is the leader.
     let leader: LeaderHealth?
 }
 

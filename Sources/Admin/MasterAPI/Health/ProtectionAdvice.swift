@@ -4,9 +4,10 @@ import Model
 import Pages
 import ReplicaControl
 
-/// Notes the encoded volumes that survive less than an operator would expect.
+/// Notes the encoded volumes that survive fewer losses than an operator would expect.
 ///
-/// These are no faults, because the encode has warned, and the servers may allow nothing better.
+/// These are notes and not faults, because the encode has warned of them, and the servers may allow
+/// nothing better.
 struct ProtectionAdvice {
     let advice: Advice
 
@@ -22,6 +23,7 @@ struct ProtectionAdvice {
         }
     }
 
+    /// The note about volumes that depend on one host since they were encoded.
     var givenUpHosts: HealthIssue? {
         let volumes = volumes(where: \.hasGivenUpHost)
         guard let first = volumes.first else { return nil }
@@ -42,9 +44,10 @@ struct ProtectionAdvice {
             remedy: "Add machines with room, and the leader spreads the shards" + (other ?? "."))
     }
 
-    /// Names the volumes that a loss leaves with reads only, if the totals do not show that.
+    /// The note about volumes that a loss would leave with reads only, if the cluster's summary
+    /// does not show that.
     ///
-    /// The totals are those of the weakest volume, which may not survive that loss at all.
+    /// The summary is that of the weakest volume, which may not survive that loss at all.
     var readsOnly: HealthIssue? {
         let all = volumes { _ in true }
         guard let first = all.first?.volume.protection else { return nil }

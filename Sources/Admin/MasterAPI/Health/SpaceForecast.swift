@@ -2,15 +2,19 @@ import Master
 import Model
 import Pages
 
-/// Says when the disks of a type will be full, if that is near.
+/// Warns if the disks of a type will be full within 30 days, at their recent rate of growth.
 struct SpaceForecast {
-    /// A shorter history would turn every large upload into a forecast.
+    /// The seconds of history that a forecast needs; with fewer, every large upload would cause
+    /// one.
     static let shortestHistory = 600.0
     private static let day = 86_400.0, nearDays = 30.0
 
     let history: ClusterHistory
 
-    /// Returns a note for each disk type, whose room is that of its most common replication.
+    /// Returns a note for each disk type that will soon be full.
+    ///
+    /// `usable` has an entry for each replication setting, the most common first, and only that one
+    /// counts.
     func issues(_ usable: @autoclosure () -> [UsableSpace]) -> [HealthIssue] {
         guard history.seconds >= Self.shortestHistory else { return [] }
         var types: Set<String> = []
@@ -19,6 +23,8 @@ struct SpaceForecast {
         }
     }
 
+    /// Returns the note for a disk type with `room` usable bytes, or `nil` if they last long
+    /// enough.
     func issue(diskType: String, room: Double) -> HealthIssue? {
         let daily = history.growth(of: diskType) / history.seconds * Self.day
         guard room > 0, room <= daily * Self.nearDays else { return nil }

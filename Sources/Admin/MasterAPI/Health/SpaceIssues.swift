@@ -6,7 +6,7 @@ import Pages
 
 /// Reports what the leader does, or cannot do, to keep room for uploads.
 ///
-/// These are notes, because uploads go on. If they fail, another issue says so.
+/// These are only notes, because uploads still succeed. If they fail, another issue says so.
 struct SpaceIssues {
     let advice: Advice
 
@@ -16,6 +16,7 @@ struct SpaceIssues {
         [fillingDisks, lackOfSlots, unevenSpace, blockedSteps].compactMap(\.self)
     }
 
+    /// The note about volumes that move early, and uploads that go to another disk type.
     private var fillingDisks: HealthIssue? {
         let servers = advice.view.scheduler.earlyMoves.servers.compactMap(topology.server)
         let diverted = topology.collections.divertedCollections(now: topology.now).compactMap {
@@ -37,6 +38,7 @@ struct SpaceIssues {
                 + advice.command("collection rules"))
     }
 
+    /// The note about servers whose `-max` keeps them from using their free space.
     private var lackOfSlots: HealthIssue? {
         let reasons = topology.serversLackingSlots.map { $0.server.whyFull($0.diskType) }
         guard !reasons.isEmpty else { return nil }
@@ -47,6 +49,7 @@ struct SpaceIssues {
                 + "again, which delays their expiry and their rule's steps.")
     }
 
+    /// The note about free space that cannot be used, because the other replicas have no room.
     private var unevenSpace: HealthIssue? {
         let reasons = topology.serversLackingPartners.map {
             "\($0.server.url) has free \(DiskTypeName.shown($0.diskType)) space"
@@ -59,6 +62,7 @@ struct SpaceIssues {
                 + advice.command("cluster balance -now"))
     }
 
+    /// The note about volumes that cannot be moved, encoded or tiered as their rule says.
     private var blockedSteps: HealthIssue? {
         let blocked = advice.view.scheduler.blockedSteps
         guard !blocked.isEmpty else { return nil }

@@ -10,12 +10,15 @@ final class ListingResponse: Sendable {
     /// Passes pieces to the connection; confined to its event loop.
     private final class Source: BodySource {
         private let demand: AsyncStream<Void>.Continuation
+        /// The connection's request for the next piece, while it waits for one.
         private var wanted: ((Result<ByteBuffer?, any Error>) -> Void)?
         /// What the connection has yet to take: at most the last piece and the end.
         private var pending: [Result<ByteBuffer?, any Error>] = []
 
         init(demand: AsyncStream<Void>.Continuation) { self.demand = demand }
 
+        /// Hands a piece, the end (`nil`) or an error to the connection, or keeps it until the
+        /// connection asks.
         func give(_ result: Result<ByteBuffer?, any Error>) {
             guard let then = wanted.take() else { return pending.append(result) }
             then(result)
@@ -71,6 +74,8 @@ final class ListingResponse: Sendable {
         }
     }
 
+    /// Waits until the connection can take a piece, and sends it; the first call also sends the
+    /// head.
     private func send(_ piece: ByteBuffer) async throws {
         if !hasSentHead.exchange(true, ordering: .relaxed) {
             source.run { [exchange] in
@@ -82,6 +87,7 @@ final class ListingResponse: Sendable {
         throw CancellationError()
     }
 
+    /// Sends the rest of the document, which is all of it if nothing has been sent yet.
     private func finish() {
         let piece = lastPiece.withLock { $0 }
         guard hasSentHead.load(ordering: .relaxed) else {

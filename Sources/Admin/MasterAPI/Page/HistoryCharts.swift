@@ -5,6 +5,7 @@ import ReplicaControl
 
 /// The section of the status page that shows the ``ClusterHistory``.
 enum HistoryCharts {
+    /// The most points in one chart.
     private static let pointLimit = 120
 
     static func section(_ history: ClusterHistory) -> Page.Section {
@@ -34,7 +35,7 @@ enum HistoryCharts {
         return Page.Section(id: "history", title: "Last 24 hours", body: body)
     }
 
-    /// Formats a value, and never rounds one above zero to zero.
+    /// Formats a value, with one decimal below 10; a value above zero never appears as zero.
     private static func number(_ value: Double) -> String {
         guard value > 0, value < 10 else { return HTML.number(UInt64(min(value, 1e19).rounded())) }
         return "\(max(1, (value * 10).rounded()) / 10)"

@@ -6,7 +6,10 @@ import Platform
 import ReplicaControl
 import Volume
 
-/// Handles `POST /clock/confirm`, by which an operator declares this server's time right.
+/// Handles `POST /clock/confirm`, by which an operator declares this server's clock to be right.
+///
+/// A server distrusts its clock after a jump, and postpones deleting expired data until it is
+/// confirmed.
 struct ClockRoute {
     let service: VolumeService
 

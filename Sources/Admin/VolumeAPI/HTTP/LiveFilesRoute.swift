@@ -6,7 +6,8 @@ import ReplicaControl
 import Replication
 import Volume
 
-/// `GET /live?volume=…`: one page of the ids of a replica's files, without reading their data.
+/// Handles `GET /live?volume=…`, which lists one page of a replica's file ids without reading their
+/// data.
 struct LiveFilesRoute {
     /// The most keys that one page covers.
     private static let pageKeys = 4096

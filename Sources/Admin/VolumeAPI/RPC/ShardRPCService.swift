@@ -22,7 +22,7 @@ struct ShardRPCService: Sendable {
         routes.clientStreaming(Methods.receiveShard, receive)
     }
 
-    /// Serves pages that are in the page cache on the event loop.
+    /// The path that serves reads on the event loop, if all their pages are in the page cache.
     var fastPath: FastPath {
         var fast = FastPath()
         fast.add(Methods.readShards, requestBytes: ShardReadBatch.requestBytes) {
@@ -47,7 +47,8 @@ struct ShardRPCService: Sendable {
             response.append(await shards.read(read))
         }
         if request.isMaintenance {
-            // The caller pauses, because a late response would make this holder seem to hang.
+            // The caller is told to pause for the rate limit, because a late response would make
+            // this server seem to hang.
             let pause = shards.maintenance.charge(
                 served: response.pages.reduce(0) { $0 + $1.count })
             response.pauseMicroseconds = UInt64(pause / .microseconds(1))
@@ -55,6 +56,8 @@ struct ShardRPCService: Sendable {
         return response
     }
 
+    /// Runs an operation for the leader, and streams its progress until the last message has the
+    /// result.
     private func operate(
         request: VolumeServerPb_ShardOperation, response: RPCWriter<VolumeServerPb_ShardProgress>,
         context: ServerContext
@@ -74,6 +77,7 @@ struct ShardRPCService: Sendable {
         try await response.write(last)
     }
 
+    /// Receives a shard from another server.
     private func receive(
         pieces: Pieces, context: ServerContext
     ) async throws -> VolumeServerPb_ShardProgress {
@@ -92,6 +96,8 @@ struct ShardRPCService: Sendable {
         }
     }
 
+    /// Writes a stream whose first message describes the shard, and whose last has the complete
+    /// encoding.
     private func store(_ pieces: Pieces) async throws {
         let pool = shards.receivers
         var rest = pieces.makeAsyncIterator()

@@ -5,7 +5,9 @@ import Replication
 import Volume
 import WireMessages
 
-/// Serves the calls that only a mirror makes to a volume server.
+/// Serves the gRPC calls that only a mirror makes to a volume server.
+///
+/// A ``StepError`` is sent as a field of the response, so that the mirror learns its kind.
 struct SiteRPCService {
     let server: VolumeRPCService
 

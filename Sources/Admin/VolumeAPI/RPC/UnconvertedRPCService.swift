@@ -8,7 +8,10 @@ import Shards
 import Volume
 import WireMessages
 
-/// The gRPC methods with which the holders of SeaweedFS's shards read from and delete on each other.
+/// The gRPC methods for volumes that are still in SeaweedFS's shards, which are called unconverted.
+///
+/// Their holders read from and delete on each other with these methods. SeaweedFS's own `ec.*`
+/// commands are refused.
 struct UnconvertedRPCService: Sendable {
     private typealias Methods = VolumeServerPb_VolumeServer
     private typealias Empty = VolumeServerPb_VolumeEcBlobDeleteResponse
@@ -50,10 +53,12 @@ struct UnconvertedRPCService: Sendable {
                 + "-writable` undoes the shell's read-only mark")
     }
 
+    /// Returns whether an id is only that of a ``StandIn``, and names no volume on this server.
     private func isStandIn(_ id: VolumeID) -> Bool {
         StandIn.owns(id) && !host.hasShards(of: id) && server.service.store.presence(of: id) == nil
     }
 
+    /// Answers a query from this server's shards, on the threads of the disk that has them.
     private func answer(_ id: VolumeID, _ query: UnconvertedRequest.Query) async throws
         -> UnconvertedReply
     {
@@ -76,6 +81,7 @@ struct UnconvertedRPCService: Sendable {
         }
     }
 
+    /// Streams a range of a shard in pieces, and ends early at the end of the shard.
     private func readShard(
         request: VolumeServerPb_VolumeEcShardReadRequest,
         response: RPCWriter<VolumeServerPb_VolumeEcShardReadResponse>, context: ServerContext
@@ -106,6 +112,7 @@ struct UnconvertedRPCService: Sendable {
             guard reply.bytes.count == length else { return }
             offset += UInt64(length)
             rest = rest - length
+            // Only the first piece checks whether the file was deleted.
             key = 0
         } while rest > 0
     }
@@ -121,6 +128,7 @@ struct UnconvertedRPCService: Sendable {
         return Empty()
     }
 
+    /// Returns one page of the volume's index.
     private func readIndex(
         request: VolumeServerPb_ReadSealedIndexRequest, context: ServerContext
     ) async throws -> VolumeServerPb_ReadSealedIndexResponse {
@@ -159,7 +167,10 @@ struct UnconvertedRPCService: Sendable {
         }
     }
 
-    /// Serves `CopyFile` for an erasure-coded volume, whose shards cannot be copied.
+    /// Serves `CopyFile` for an erasure-coded volume.
+    ///
+    /// Only its index (`.ecx`) and its journal of deletes (`.ecj`) can be copied, and not its
+    /// shards.
     func copyFile(
         _ request: VolumeServerPb_CopyFileRequest,
         to response: RPCWriter<VolumeServerPb_CopyFileResponse>

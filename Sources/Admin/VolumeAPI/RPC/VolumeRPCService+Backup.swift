@@ -8,6 +8,7 @@ import Volume
 import WireMessages
 
 extension VolumeRPCService {
+    /// Returns the volume, or throws that it is not found.
     private func found(_ id: VolumeID) throws -> Volume {
         try VolumeRPCService.volume(
             id, service.store,

@@ -30,6 +30,7 @@ extension VolumeRPCService {
                 }
                 results.wake.finish()
             }
+            // A periodic wake-up sends a message even without results, which keeps the call alive.
             group.addTask {
                 while (try? await Task.sleep(for: RemoteVolumeServer.directiveKeepalive)) != nil {
                     results.wake.yield()
@@ -63,6 +64,7 @@ extension VolumeRPCService {
 /// Collects directive results while a response message is being sent, so that they go together in
 /// the next message.
 private final class PendingResults: Sendable {
+    /// A stream that has an element whenever a message should be sent.
     let wakes: AsyncStream<Void>
     let wake: AsyncStream<Void>.Continuation
     private let results = Mutex<[VolumeServerPb_DirectiveResult]>([])
@@ -74,6 +76,7 @@ private final class PendingResults: Sendable {
         wake.yield()
     }
 
+    /// Returns a message with the results so far, and forgets them.
     func take() -> VolumeServerPb_DirectResponse {
         .with { $0.results = results.withLock { exchange(&$0, with: []) } }
     }

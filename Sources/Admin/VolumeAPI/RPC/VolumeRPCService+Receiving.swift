@@ -44,6 +44,8 @@ extension VolumeRPCService {
         }
     }
 
+    /// Completes the file, mounts its volume if the caller asked for that, and returns the file's
+    /// length.
     private func finish(
         _ file: IncomingCompanion, of id: UInt32, mounts: Bool
     ) async throws -> UInt64 {
@@ -55,6 +57,7 @@ extension VolumeRPCService {
         }.value
     }
 
+    /// Deletes a file that was not received completely.
     private func giveUp(_ file: IncomingCompanion, of id: UInt32) async {
         // Clean up in a new task, because a cancelled task does not wait for the worker pool.
         await Task {
@@ -65,6 +68,7 @@ extension VolumeRPCService {
         }.value
     }
 
+    /// Checks the description of a file, and creates the file to receive it.
     private func begin(
         _ info: VolumeServerPb_ReceiveFileInfo
     ) async throws -> IncomingCompanion {

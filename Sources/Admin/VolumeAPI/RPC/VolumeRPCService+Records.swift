@@ -84,6 +84,7 @@ extension VolumeRPCService {
         }
     }
 
+    /// Reads a live file from the volume, or from the shards that SeaweedFS has made of it.
     private func liveFile(
         _ key: NeedleKey, in id: VolumeID, acceptsLoss: Bool
     ) async throws -> StoredNeedle? {
@@ -161,6 +162,7 @@ extension VolumeRPCService {
             message: "write blob needle \(key) size \(request.size): \(status.message)")
     }
 
+    /// Converts a request's offset and size to unsigned numbers, or throws if one is negative.
     private static func place(_ offset: Int64, _ size: Int32) throws -> (UInt64, UInt32) {
         guard let place = UInt64(exactly: offset), let length = UInt32(exactly: size) else {
             throw RPCError(

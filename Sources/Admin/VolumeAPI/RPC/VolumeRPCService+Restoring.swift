@@ -48,6 +48,7 @@ extension VolumeRPCService {
         }
     }
 
+    /// Adds one piece of the record to `receiver`, which the first piece creates.
     private static func add(
         _ piece: VolumeServerPb_RestoreFileRequest, to receiver: RecordReceiver?,
         _ store: VolumeStore

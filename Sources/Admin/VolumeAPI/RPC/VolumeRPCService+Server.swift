@@ -60,6 +60,7 @@ extension VolumeRPCService {
         return .init()
     }
 
+    /// Returns the volume that a request to mark it names, or throws that it is not found.
     private func marked(_ id: VolumeID) throws -> Volume {
         try VolumeRPCService.volume(
             id, service.store,

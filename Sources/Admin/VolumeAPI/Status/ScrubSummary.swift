@@ -69,6 +69,7 @@ struct ScrubSummary {
         return ages.max().map { "\(Quantity.time(Int64(clamping: $0))) ago" } ?? "none yet"
     }
 
+    /// The health issue about overdue scrubs, if there are any.
     var issue: HealthIssue? {
         guard case let overdue = overdue, !overdue.isEmpty else { return nil }
         return HealthIssue(

@@ -27,6 +27,7 @@ struct ShardSummary {
     }
 
     var isEmpty: Bool { shards.isEmpty }
+    /// The number of shards that are still in SeaweedFS's format.
     var unconvertedCount: Int { sizes.count - shards.count }
     var bytes: UInt64 { sizes.reduce(0) { $0 + $1.size } }
 
@@ -94,6 +95,8 @@ struct ShardSummary {
 }
 
 extension Table<ShardStatus> {
+    /// The status page's table of shards; `address` has its sorting and paging, and `directories`
+    /// the paths by disk id.
     fileprivate static func shards(_ address: TableQuery, directories: [String]) -> Table {
         let path = { @Sendable (shard: ShardStatus) in directories[Int(shard.diskID)] }
         let ratio = { @Sendable (shard: ShardStatus) in shard.ratio?.description ?? "" }

@@ -23,7 +23,9 @@ struct StatusDocument: Sendable {
     /// The shards that are still to be written.
     private var shards: ShardTable.Iterator
     private let hasShards: Bool
+    /// Whether the array of damaged volumes has been opened, which happens at the first of them.
     private var hasLosses = false
+    /// The highest scrub age among the volumes visited so far.
     private var scrubAge: UInt64 = 0
 
     init(_ service: VolumeService, pretty: Bool) {
@@ -55,6 +57,7 @@ struct StatusDocument: Sendable {
         return json.bytes
     }
 
+    /// Writes what the current part says about one volume.
     private mutating func write(_ volume: Volume) {
         switch part {
         case .losses:
@@ -69,6 +72,7 @@ struct StatusDocument: Sendable {
         }
     }
 
+    /// Closes the current part, and opens the next one.
     private mutating func finishPart() {
         switch part {
         case .head:

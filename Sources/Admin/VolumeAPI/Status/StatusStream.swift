@@ -18,6 +18,7 @@ private final class StatusStream: BodySource {
         self.loop = loop
     }
 
+    /// Produces the next piece of the document on another thread, and calls `then` on the loop.
     func writePiece(_ then: @escaping (ByteBuffer) -> Void) {
         let finish = loop.returning { (result: (rest: StatusDocument, piece: [UInt8])) in
             self.document = result.rest

@@ -6,9 +6,11 @@ package enum FileArguments {
     /// The most ids that one command takes, because it keeps a result for each.
     package static let limit = 10_000_000
 
-    /// Returns the ids; text that has none stays as it is, so that it fails by itself.
+    /// Returns the ids.
     ///
-    /// With `skipsRepeats`, an id counts once in standard input, as a list can have it on several lines.
+    /// Text that contains no id is passed on unchanged, so that only its own request fails. With
+    /// `skipsRepeats`, an id that standard input repeats counts once, because a list can have it on
+    /// several lines.
     package static func ids(in arguments: [String], skipsRepeats: Bool = false)
         throws(ClientFailure) -> [String]
     {
@@ -41,11 +43,15 @@ package enum FileArguments {
         return ids
     }
 
-    /// Finds the id in any form of a file's URL, whose server is ignored because volumes move.
+    /// Returns the file id in any form of a file's URL, or `text` if there is none.
+    ///
+    /// The URL's server is ignored, because volumes move.
     static func id(in text: String) -> String {
         let words = text.split(whereSeparator: \.isWhitespace)
         guard words.count == 1 else { return text }
         let parts = words[0].prefix { $0 != "?" && $0 != "#" }.split(separator: "/")
+        // The id is either one component, as in `/3,01637037d6`, or two, as in
+        // `/3/01637037d6/name`.
         let candidates = parts.indices.lazy.flatMap {
             [String(parts[$0]), parts[$0...].prefix(2).joined(separator: ",")]
         }

@@ -2,7 +2,7 @@ import HTTPClient
 import Model
 import Synchronization
 
-/// Reads files from whichever replica answers, through restarts and broken connections.
+/// Reads files from whichever replica answers, and retries through restarts and broken connections.
 final class FileReader: Sendable {
     /// What is read of a file.
     private enum Part {
@@ -22,10 +22,13 @@ final class FileReader: Sendable {
         }
     }
 
+    /// The number of cached locations at which the cache is emptied.
     private static let volumeLimit = 16_384
 
     private let cluster: ClusterClient
-    /// The locations of volumes, if reads need no token; a token takes a lookup for each file.
+    /// The cached locations of volumes.
+    ///
+    /// They are cached only if reads need no token, because a token takes a lookup for each file.
     private let known = Mutex<[VolumeID: Locations]>([:])
 
     init(_ cluster: ClusterClient) { self.cluster = cluster }
@@ -43,6 +46,7 @@ final class FileReader: Sendable {
         try await read(fid, "downloading \(fid)", .content(file)).head
     }
 
+    /// Reads a part of a file with retries; `what` describes the operation in errors.
     private func read(_ fid: String, _ what: String, _ part: Part)
         async throws(ClusterError) -> ClusterClient.Response
     {
@@ -58,8 +62,10 @@ final class FileReader: Sendable {
                 if case .local = error { throw error }
                 // A server that has gone must not be tried again for each further file.
                 if error.isPassing { known.withLock { $0[volume] = nil } }
+                // Cached locations may be outdated, so the first retry looks them up again at once.
                 guard cached.take() == nil else { continue }
                 let length = part.target?.length ?? 0
+                // A download that has got further than before earns a new wait.
                 if length > furthest { wait.restart() }
                 furthest = max(furthest, length)
                 guard error.isPassing else { throw error }
@@ -78,7 +84,10 @@ final class FileReader: Sendable {
         return locations
     }
 
-    /// Tries each replica once; a passing failure outweighs the others, since that replica may have the file.
+    /// Tries each replica once.
+    ///
+    /// If all fail, a temporary error is thrown in preference, because that replica may still have
+    /// the file.
     private func read(
         _ fid: String, _ what: String, at locations: Locations, _ part: Part
     )
@@ -99,7 +108,8 @@ final class FileReader: Sendable {
                     let text = response.status == 404 ? "no such file" : response.errorMessage
                     throw .refused(what: what, address: url, status: response.status, text: text)
                 }
-                // A hung server must not delay every further file of the volume.
+                // The replica that has answered is cached alone, so that a hung server does not
+                // delay every further file.
                 if !failures.isEmpty, let volume = (try? FileID(fid))?.volume {
                     known.withLock { $0[volume]? = Locations(urls: [url], token: nil) }
                 }

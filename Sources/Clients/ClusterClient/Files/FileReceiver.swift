@@ -10,14 +10,17 @@ final class FileReceiver: ResponseReceiver {
     weak var call: ClientCall?
     private let file: TargetFile
     private let loop: Loop
+    /// The completion handler, which is `nil` once it has been called.
     private var then: ((Result<ClientResponse, any Error>) -> Void)?
     private var head: ResponseHead?
     /// The start of the body of an error response.
     private var text = ByteBuffer()
+    /// The pieces that have yet to be written.
     private var waiting: [ByteBuffer] = []
     private var isWriting = false
     private var hasEnded = false
     private var failure: ClientError?
+    /// Whether the response carries the file, and not an error.
     private var isContent: Bool { head?.status == 200 || head?.status == 206 }
 
     /// The number of bytes after which the rest of an error response is discarded.
@@ -65,6 +68,7 @@ final class FileReceiver: ResponseReceiver {
         write()
     }
 
+    /// Writes the next waiting piece; once none is left, it resumes the connection or finishes.
     private func write() {
         guard !isWriting, then != nil else { return }
         guard !waiting.isEmpty else {

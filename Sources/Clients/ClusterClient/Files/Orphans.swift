@@ -1,9 +1,13 @@
 import Synchronization
 
-/// The ids that may hold data which no result names: unfinished files' chunks, and unanswered uploads.
+/// Deletes data that an upload may have stored, but that no result names.
+///
+/// Such orphans are the chunks of a file that was not finished, and doubtful uploads, whose request
+/// got no answer.
 final class Orphans: Sendable {
     /// The most unanswered uploads that are remembered.
     private static let limit = 100_000
+    /// How long the deletes wait for a server.
     private static let waitSeconds = 5
 
     private let cluster: ClusterClient
@@ -11,16 +15,20 @@ final class Orphans: Sendable {
 
     init(_ cluster: ClusterClient) {
         var cluster = cluster
-        // The clean-up also follows an interruption, or a wait that has run out.
+        // The deletes get a patience of their own, because they also run after an interruption, or
+        // after the command's patience has run out.
         cluster.patience = Patience(seconds: Self.waitSeconds, waitsAtStart: true)
         self.cluster = cluster
     }
 
+    /// Remembers an upload that got no answer, for ``deleteDoubtful()``.
     func noteDoubtful(_ fid: String) {
         doubtful.withLock { if $0.count < Self.limit { $0.append(fid) } }
     }
 
-    /// Deletes the unanswered uploads; their servers have had time to return by the end of a run.
+    /// Deletes the doubtful uploads.
+    ///
+    /// It is called at the end of a run, when their servers have had time to return.
     func deleteDoubtful() async {
         let left = await delete(doubtful.withLock { exchange(&$0, with: []) })
         guard !left.isEmpty else { return }
@@ -29,13 +37,14 @@ final class Orphans: Sendable {
                 + left.map(\.fid).joined(separator: " "))
     }
 
+    /// Deletes the chunks of an unfinished file, and reports those that remain.
     func delete(chunks: [String]) async {
         for (fid, error) in await delete(chunks) {
             cluster.console?.notice("cannot delete the orphaned chunk \(fid): \(error)")
         }
     }
 
-    /// Returns the files that may still exist.
+    /// Deletes files, and returns those that may still exist.
     func delete(_ fids: [String]) async -> [(fid: String, error: ClusterError)] {
         var left: [(fid: String, error: ClusterError)] = []
         await OrderedWork.run(fids, parallel: 8) { fid -> (String, ClusterError)? in

@@ -8,6 +8,7 @@ enum SparseWriter {
 
     /// Appends bytes at the descriptor's position, which is `length`; returns `errno` on failure.
     static func append(_ bytes: RawSpan, to descriptor: CInt, length: UInt64) -> CInt? {
+        // The bytes before `written` are in the file or skipped, and `start` begins the next block.
         var written = 0
         var start = 0
         while start < bytes.byteCount {
@@ -31,6 +32,7 @@ enum SparseWriter {
     private static func isZero(_ bytes: RawSpan) -> Bool {
         unsafe bytes.withUnsafeBytes { bytes in
             guard let first = bytes.baseAddress else { return true }
+            // If the first byte is zero and each byte equals the next, all are zero.
             return unsafe bytes[0] == 0 && memcmp(first, first + 1, bytes.count - 1) == 0
         }
     }

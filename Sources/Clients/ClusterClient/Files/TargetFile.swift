@@ -6,11 +6,13 @@ import Synchronization
 
 /// A local file that is being downloaded, which gets its name only when it is complete.
 package final class TargetFile: Sendable {
+    /// The file's directory, or the stream's name, for messages.
     private let directory: String
-    /// The file, or `nil` for a stream, which cannot take back what it has got.
+    /// The file, or `nil` for a stream, which cannot be rewound.
     private let file: PendingFile?
     let descriptor: CInt
-    /// The number of bytes written, and the ETag of the version that they belong to.
+    /// The number of bytes written, the ETag of their version, and whether the progress meter's
+    /// total includes the file.
     private let state = Mutex<(length: UInt64, tag: String?, isCounted: Bool)>((0, nil, false))
     private let progress: (any ProgressMeter)?
 
@@ -23,10 +25,12 @@ package final class TargetFile: Sendable {
                 throw .local(path, code: errno)
             }
         }
+        // Creating a file, which is discarded at once, shows that the directory is writable.
         _ = try TargetFile(in: directory)
     }
 
-    /// Makes a new file in `directory`, or in its descriptor `parent`; `progress` counts its bytes.
+    /// Creates a nameless file in `directory`, which `parent` may give as an open descriptor;
+    /// `progress` counts its bytes.
     package init(in directory: String, at parent: CInt? = nil, progress: (any ProgressMeter)? = nil)
         throws(ClusterError)
     {
@@ -60,10 +64,11 @@ package final class TargetFile: Sendable {
         }
     }
 
-    /// Notes that the total of the progress meter has this file already.
+    /// Notes that the progress meter's total already includes this file.
     func markCounted() { state.withLock { $0.isCounted = true } }
 
-    /// Prepares for the body of a 200, which starts anew, or of a 206, which must fit on.
+    /// Prepares for a response body: a 200 starts the file again, and a 206 must continue it
+    /// exactly.
     func begin(_ head: ResponseHead) throws(ClusterError) {
         let (length, tag, isCounted) = state.withLock { $0 }
         let changed = ClusterError.local(
@@ -80,6 +85,7 @@ package final class TargetFile: Sendable {
                 throw .local(directory, code: errno)
             }
         }
+        // Bytes that have to be downloaded again are added to the total.
         progress?.addToTotal(isCounted ? length : head.contentLength ?? 0)
         state.withLock { [tag = head.header("etag")] in $0 = (0, tag, true) }
     }

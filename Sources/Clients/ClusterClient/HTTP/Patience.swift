@@ -2,11 +2,11 @@ import Synchronization
 
 /// Decides how long a command's requests wait for restarts and elections.
 ///
-/// Once one request has waited in vain, no other waits, so that an outage does not cost the whole
-/// time again for each of a million files.
+/// Once one request has waited in vain, the patience has run out, and no other request waits. An
+/// outage would otherwise cost the whole wait again for each of a million files.
 package final class Patience: Sendable {
     package static let standardSeconds = 30
-    /// The wait after which its reason is shown.
+    /// How long a request waits before the user is told why.
     static let quietTime = Duration.seconds(3)
 
     private struct State {
@@ -16,7 +16,7 @@ package final class Patience: Sendable {
 
     private let seconds: Int
     private let state: Mutex<State>
-    /// The patience of the whole command, if this is for a part of its requests.
+    /// The patience of the whole command, if this one covers only some of its requests.
     private let parent: Patience?
 
     /// With `waitsAtStart`, even the first request waits for a master.
@@ -33,7 +33,8 @@ package final class Patience: Sendable {
         self.parent = parent
     }
 
-    /// Whether any server has responded; until then, a wrong address is likelier than a restart.
+    /// Whether any server has responded yet; until then, a wrong address is more likely than a
+    /// restart.
     var hasContact: Bool { state.withLock { $0.hasContact } }
     package var hasRunOut: Bool { state.withLock { $0.hasRunOut } }
     /// Whether the user has interrupted the command, so that no further work may begin.
@@ -42,7 +43,7 @@ package final class Patience: Sendable {
     func noteContact() { state.withLock { $0.hasContact = true } }
     package func stop() { state.withLock { $0.isStopped = true } }
 
-    /// The failures of one request in a row.
+    /// The wait of one request through its consecutive failures.
     struct Wait {
         private let patience: Patience
         private let console: (any Console)?
@@ -60,7 +61,8 @@ package final class Patience: Sendable {
         /// Starts the time anew, because the request has made progress.
         mutating func restart() { began = nil }
 
-        /// Returns when the request should be repeated, or throws its error.
+        /// Sleeps until the request should be repeated, or throws `error` if the patience has run
+        /// out.
         mutating func pause(after error: ClusterError) async throws(ClusterError) {
             let began = began ?? .now
             let limit = Duration.seconds(patience.seconds)
@@ -68,7 +70,7 @@ package final class Patience: Sendable {
             let waited = elapsed
             let (isOver, isNews) = patience.state.withLock { state in
                 if waited >= limit { state.hasRunOut = true }
-                // Concurrent requests wait for the same thing.
+                // Concurrent requests wait for the same thing, so only one of them tells the user.
                 let isNews =
                     waited >= Patience.quietTime && state.lastNotice.map { $0 < began } != false
                 if isNews { state.lastNotice = .now }

@@ -1,19 +1,22 @@
 import Glibc
 
-/// What a list keeps of a file or directory, besides its path and content.
+/// What the list of an uploaded tree records about a file or directory, besides its path and id.
 struct FileAttributes: Sendable, Equatable {
     var size: UInt64
+    /// The modification time in Unix seconds.
     var seconds: Int
     var nanoseconds: Int32 = 0
     /// The permission bits; `nil` if the list has none.
     var mode: UInt16?
 
-    /// Whether the size and the exact time are equal.
+    /// Returns whether the size and the exact time are equal, from which equal content is assumed.
     func hasContent(of other: FileAttributes) -> Bool {
         (size, seconds, nanoseconds) == (other.size, other.seconds, other.nanoseconds)
     }
 
-    /// Whether a local file is this one; some file systems and archives round the time down.
+    /// Returns whether the local file with the attributes `saved` is this one.
+    ///
+    /// Its time may be rounded down, as some file systems and archives do.
     func isSaved(as saved: FileAttributes) -> Bool {
         (size, seconds) == (saved.size, saved.seconds)
             && [1, 100, 1000, 1_000_000, 10_000_000, 1_000_000_000].contains {
@@ -23,7 +26,8 @@ struct FileAttributes: Sendable, Equatable {
 
     /// Sets the time and the mode, and returns `errno` if that fails.
     func apply(to descriptor: CInt, isDirectory: Bool) -> CInt? {
-        // A file belongs to the user who downloads it, and must not run with that user's rights.
+        // A file loses its setuid and setgid bits: it belongs to the user who downloads it, and
+        // must not run with that user's rights.
         let mask: UInt16 = isDirectory ? 0o7777 : 0o777
         if let mode, fchmod(descriptor, mode_t(mode & mask)) != 0, errno != EPERM,
             errno != EOPNOTSUPP

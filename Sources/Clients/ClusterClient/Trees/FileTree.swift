@@ -15,6 +15,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         case unreadable(String, why: String)
     }
 
+    /// The device and inode of a directory, which are the same by whichever path it is reached.
     private struct Identity: Hashable {
         let device: dev_t
         let inode: ino_t
@@ -44,7 +45,9 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     /// A directory on the current path.
     private struct Level {
         let prefix: String
+        /// The directory's identity.
         let id: Identity
+        /// The entries that have yet to be visited.
         var names: ArraySlice<String>
         /// Whether the path from the root has a symbolic link.
         var isBehindLink = false
@@ -52,6 +55,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         var isIncluded: Bool
     }
 
+    /// A symbolic link, by the directory that contains it and its name.
     private struct Link: Hashable {
         let directory: Identity
         let name: [UInt8]
@@ -67,6 +71,7 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
     private var ancestors: [Identity] = []
     /// The links outside the root that have been followed.
     private var outerLinks: Set<Link> = []
+    /// The only entry, if the root is a file.
     private var first: Entry?
     /// The files to list; empty for all.
     let included: PathPatterns
@@ -148,10 +153,11 @@ package struct FileTree: Sequence, IteratorProtocol, Sendable {
         return nil
     }
 
-    /// Returns whether a link to a directory is followed on the current path.
+    /// Returns whether a link to a directory should be followed on the current path.
     ///
-    /// Links between directories would otherwise multiply a tree exponentially. A link within the
-    /// root is followed at its own place, and one outside where it is met first.
+    /// Each link is followed only once, because links between directories would otherwise multiply
+    /// a tree exponentially. A link within the root is followed at its own place, and one outside
+    /// the root where it is met first.
     private mutating func claimLink(_ name: String, in parent: Level) -> Bool {
         guard parent.isBehindLink else { return true }
         guard !Identity.ancestors(of: parent.prefix).contains(stack[0].id) else { return false }

@@ -2,12 +2,13 @@ import Glibc
 import Platform
 import Synchronization
 
-/// The file in which an upload records a tree, and from which a download restores it.
+/// The list in which an upload records a tree, and from which a download restores it.
 final class ListFile: Sendable {
     /// Reads the entries from the start; only one cursor may be in use at a time.
     struct Cursor {
         fileprivate var lines: LineReader
 
+        /// Returns the next entry with its line number, or `nil` at the end.
         mutating func next(onlyDirectories: Bool = false) throws(ClusterError) -> (
             entry: ListEntry, line: Int
         )? {
@@ -35,7 +36,8 @@ final class ListFile: Sendable {
 
     /// Opens the list; for an upload, it is created if necessary, and locked.
     init(_ path: String, isWritable: Bool) throws(ClusterError) {
-        // Anyone who can read the ids can read the files, whatever their own modes are.
+        // The list is private, because anyone who can read the ids can read the files, whatever
+        // their modes.
         let flags = (isWritable ? O_RDWR | O_CREAT | O_APPEND : O_RDONLY) | O_CLOEXEC | O_NONBLOCK
         let descriptor = unsafe open(PathText.path(path), flags, 0o600)
         guard descriptor >= 0 else { throw .local(path, code: errno) }
@@ -66,7 +68,10 @@ final class ListFile: Sendable {
         return Cursor(lines: try LineReader(descriptor, named: path))
     }
 
-    /// Checks every line, and with `prepares` makes the file ready for ``append(_:)``.
+    /// Parses and indexes every line.
+    ///
+    /// With `prepares`, it also adds a missing header or line end, so that ``append(_:)`` can
+    /// follow.
     func readIndex(prepares: Bool = false) throws(ClusterError) -> ListIndex {
         var cursor = try makeCursor()
         let index = try ListIndex { () throws(ClusterError) in try cursor.next() }
@@ -76,7 +81,7 @@ final class ListFile: Sendable {
         return index
     }
 
-    /// Writes a line at once, so that it survives the end of the process.
+    /// Writes a line without buffering, so that it survives if the process is killed.
     func append(_ entry: ListEntry) throws(ClusterError) { try append(line: entry.line) }
 
     private func append(line: String) throws(ClusterError) {
@@ -84,6 +89,7 @@ final class ListFile: Sendable {
             let end = lseek(descriptor, 0, SEEK_END)
             if let code = Descriptor.writeAll(state.encoding.bytes(of: line + "\n"), to: descriptor)
             {
+                // A partial line is removed, or it would be joined to the next one.
                 _ = ftruncate(descriptor, end)
                 throw .local(path, code: code)
             }
@@ -94,7 +100,7 @@ final class ListFile: Sendable {
         if isSyncDue { try sync() }
     }
 
-    /// Makes the lines durable, and throws if they are no longer under the list's name.
+    /// Makes the lines durable, and throws if the list's path no longer leads to this file.
     func sync() throws(ClusterError) {
         guard fsync(descriptor) == 0 else { throw .local(path, code: errno) }
         var status = stat()

@@ -1,10 +1,14 @@
 import Model
 
-/// The latest line of each path in a list, in 64 bytes each, however long the paths are.
+/// Finds the latest line of each path in a list.
+///
+/// Paths are kept only as hashes, so each takes 64 bytes however long it is.
 struct ListIndex: Sendable {
-    /// Two randomly keyed hashes of a path.
+    /// A 128-bit hash of a path, which is long enough to rule out collisions.
     private typealias Key = (Int, Int)
 
+    /// One line of the list; the parts of the file id are stored separately, because that takes
+    /// less room.
     struct Row: Sendable {
         fileprivate let key: (Int, Int)
         private let needle: NeedleKey
@@ -29,7 +33,9 @@ struct ListIndex: Sendable {
         var id: FileID? { isFile ? FileID(volume: volume, key: needle, cookie: cookie) : nil }
     }
 
-    /// One array would need three times its size while it grows, and more to be sorted.
+    /// The rows, divided by the lowest byte of their hash and sorted.
+    ///
+    /// A single array would need three times its size while it grows, and more to be sorted.
     private var buckets = [[Row]](repeating: [], count: 256)
 
     /// Indexes the entries that `next` returns with their line numbers.
@@ -39,6 +45,8 @@ struct ListIndex: Sendable {
             buckets[row.key.0 & 0xff].append(row)
         }
         for index in buckets.indices {
+            // Among the rows of one path, the highest version and then the last line comes first,
+            // and is kept.
             buckets[index].sort {
                 ($0.key.0, $0.key.1, $1.version, $1.line) < (
                     $1.key.0, $1.key.1, $0.version, $0.line
@@ -65,7 +73,10 @@ struct ListIndex: Sendable {
         return nil
     }
 
-    /// Returns whether a line still counts: a later one may replace its path, or a parent by a file.
+    /// Returns whether a line still counts.
+    ///
+    /// It does not if a later line has the same path, or has turned one of its parent directories
+    /// into a file.
     func isCurrent(_ entry: ListEntry, line: Int) -> Bool {
         self[entry.path]?.line == UInt32(clamping: line)
             && !entry.components.dropLast().contains { name in

@@ -30,6 +30,7 @@ package struct PathPatterns: Sendable {
             isForDirectories = bytes.last == slash
             if isForDirectories { bytes.removeLast() }
             var names = bytes.split(separator: slash, omittingEmptySubsequences: false)
+            // A pattern without a slash matches at any depth, and any other one from the root.
             if names.count == 1 {
                 parts = [.anyNames]
             } else if names[0].isEmpty || names[0].elementsEqual(".".utf8) {
@@ -82,7 +83,8 @@ package struct PathPatterns: Sendable {
 
     package var isEmpty: Bool { patterns.isEmpty }
 
-    /// Returns whether a relative path itself matches; the caller applies that to its content.
+    /// Returns whether a relative path itself matches; the caller must apply a directory's match to
+    /// its content.
     func matches(_ path: String, isDirectory: Bool) -> Bool {
         guard !isEmpty else { return false }
         let names = PathText.components(path).map(PathText.path)
@@ -90,7 +92,8 @@ package struct PathPatterns: Sendable {
         return last?.isNegated == false
     }
 
-    /// Returns the patterns that begin at the root with a name that `directory` lacks.
+    /// Returns the patterns that can match nothing, because they begin with a name that the root
+    /// `directory` lacks.
     package func strays(in directory: String) -> [String] {
         guard !isEmpty, let list = try? PosixDisk().list(directory) else { return [] }
         return patterns.filter { pattern in

@@ -5,16 +5,21 @@ import Needles
 import Platform
 package import ReplicaControl
 
-/// Saves raw records from a replica as files that are named by their ids.
+/// Saves raw records from a replica as local files that are named by their ids, for
+/// `weed mirror resolve`.
 package final class RecordSaver {
-    /// Beyond this many files of a volume, another attempt may save a file under a second name.
+    /// The most files of a volume that are remembered; beyond it, a retry may save a file again
+    /// under a second name.
     private static let rememberedLimit = 1 << 20
 
     private let target: DirectoryTarget
     /// The pieces of a large record that have arrived so far.
     private var spool: (any DiskFile)?
 
-    /// The files of the latest volume, which another attempt at that volume sends again.
+    /// The files of the latest volume that are saved, so that a retry of that volume does not save
+    /// them twice.
+    ///
+    /// Each is identified by its key, cookie, checksum and length.
     private var saved: (volume: VolumeID, files: Set<[UInt64]>) = (0, [])
 
     package init(directory: String) throws(ClientFailure) {
@@ -50,6 +55,7 @@ package final class RecordSaver {
         saved.files.insert(version)
     }
 
+    /// Writes a record's content under the first free name, decompressed if possible.
     private func save(_ needle: StoredNeedle, as id: FileID, in folder: String) throws {
         var content = ExportContent.stored(needle.body)
         var suffix = needle.isChunkManifest ? ".manifest" : ""

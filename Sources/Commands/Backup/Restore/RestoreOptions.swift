@@ -1,14 +1,16 @@
 package import Model
 
-/// What a restore may change.
+/// The flags of `weed restore` that decide what it may change.
 package struct RestoreOptions: Sendable {
     /// Whether to put back every absent file, even a deleted one.
     package var addsMissing = false
-    /// Whether to put back the absent files whose deletion no replica records.
+    /// Whether to put back the absent files for which no replica records a delete.
     package var addsLost = false
     /// Whether to replace the files that cannot be read.
     package var replacesDamaged = false
+    /// Whether to replace files that differ from the backup.
     package var overwrites = false
+    /// Whether to give up a volume that has no connected replica, and restore it from the backup.
     package var replacesLost = false
     /// Whether to begin even if the volumes cannot all fit.
     package var isPartial = false
@@ -31,10 +33,10 @@ package struct RestoreOptions: Sendable {
         }
     }
 
-    /// The differences in an existing volume that do not fail the restore.
+    /// The differences in an existing volume that do not make the restore fail.
     ///
-    /// A repair has succeeded although clients went on working, and so has a repeated
-    /// `-replaceLost`. Any other run is to make or find the volume equal to the backup.
+    /// A repair of damaged or lost files succeeds although clients have changed others, and so does
+    /// a repeated `-replaceLost`. Any other run must end with a volume that equals the backup.
     var acceptedOutcomes: [FileRestorer.Outcome] {
         if addsMissing || overwrites { return [] }
         if addsLost || replacesLost { return [.changed, .deleted] }

@@ -4,15 +4,19 @@ import CommandSupport
 import Model
 
 /// Which files of some volumes are manifests, and which are chunks.
+///
+/// A chunked file is stored as a manifest, which is a file that lists the ids of its chunks.
 struct ChunkMap: Sendable {
-    /// The size of the whole file for each manifest.
+    /// For each manifest, the size of the whole file.
     private(set) var sizes: [FileID: UInt64] = [:]
-    /// A manifest that lists it, for each chunk.
+    /// For each chunk, a manifest that lists it.
     private(set) var owners: [FileID: FileID] = [:]
-    /// Why a file may be a chunk although ``owners`` lacks it; `nil` if none can.
+    /// Why ``owners`` may lack some chunks; `nil` if it is complete.
     private(set) var gap: String?
 
-    /// Maps the volumes `ids`; this searches all volumes, since a manifest can list any file.
+    /// Maps the volumes `ids`.
+    ///
+    /// This searches all volumes of the cluster, because a manifest can list chunks in any of them.
     static func find(for ids: Set<VolumeID>, _ cluster: AdminSession) async -> ChunkMap {
         let access: CatalogAccess
         let inventory: VolumeInventory
@@ -38,6 +42,7 @@ struct ChunkMap: Sendable {
         return all
     }
 
+    /// Reads one manifest, and enters it and its chunks as far as they are in the volumes `ids`.
     private mutating func add(_ fid: String, for ids: Set<VolumeID>, _ checker: FileChecker) async {
         do throws(ClusterError) {
             guard let id = try? FileID(fid), let file = try await checker.chunks(of: fid) else {

@@ -5,18 +5,20 @@ import Model
 
 /// Finds the chunked files that cannot be read, because a chunk is missing or damaged.
 struct ChunkVerifier: Sendable {
-    /// A file that was not found to be stored.
+    /// A file whose first check has failed, and that is checked again before it is reported.
     private struct Suspect: Sendable {
         let volume: VolumeID
         let fid: String
     }
 
-    /// The time in which a delete or an expiry, which takes the chunks first, reaches the manifest.
+    /// The pause before the second check.
+    ///
+    /// A delete or an expiry removes the chunks first, and must have time to reach the manifest.
     private static let settleTime = Duration.seconds(2)
 
     private let search: ManifestSearch
     private let checker: FileChecker
-    /// All volumes of the cluster, since any may hold chunks.
+    /// All volumes of the cluster, because any of them may hold chunks.
     private let places: [VolumeID: ListedVolume]
 
     init(_ cluster: AdminSession, access: CatalogAccess) async throws(CommandFailure) {
@@ -71,13 +73,14 @@ struct ChunkVerifier: Sendable {
         return (suspects, gap)
     }
 
-    /// Checks a file's chunks by their metadata, which downloads none from the object store.
+    /// Checks a file's chunks by their metadata where possible, so that none is downloaded from the
+    /// object store.
     private func fault(of fid: String) async -> ClusterError? {
         let fault = await checker.chunkFault(of: fid) { [search, places] chunk, size in
             guard let volume = places[chunk.volume] else { return false }
             return await search.lists(chunk, size: size, in: volume)
         }
-        // The manifest itself has been deleted.
+        // A 404 means that the manifest itself has been deleted, which is no fault.
         return fault?.status == 404 ? nil : fault
     }
 }

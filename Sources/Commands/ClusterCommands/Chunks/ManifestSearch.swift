@@ -9,12 +9,14 @@ struct ManifestSearch: Sendable {
     struct Gap: Error, Sendable {
         let volume: VolumeID
         let reason: String
-        /// Whether the cause is a release or setting, rather than an outage or damage.
+        /// Whether the cause is a release or a setting that cannot list files, rather than an
+        /// outage or damage.
         var isUnsupported = false
 
         var description: String { "volume \(volume): \(reason)" }
     }
 
+    /// One response of `/live`.
     private struct Page: Decodable {
         struct File: Decodable {
             var fid: String
@@ -43,6 +45,7 @@ struct ManifestSearch: Sendable {
         if found.gap?.isUnsupported == false,
             let now = try? await cluster.inventory([volume.id], isExhaustive: true, access: access)
         {
+            // Only an available catalog can show that the volume was deleted, and not lost.
             if now.all.isEmpty, now.gap == nil, access == .available { return ([], nil) }
             let places = now.volumes.first?.replicas ?? []
             if !places.isEmpty { found = await manifests(of: volume.id, on: places) }
@@ -81,6 +84,7 @@ struct ManifestSearch: Sendable {
         return (fids.sorted(), gap)
     }
 
+    /// Adds the manifests that one replica lists to `fids`, and throws if it may have others.
     private func collect(_ fids: inout Set<String>, of id: VolumeID, on node: PeerAddress)
         async throws(Gap)
     {
@@ -90,6 +94,7 @@ struct ManifestSearch: Sendable {
             let page = try await page(of: id, on: node, "from=\(first)&onlyChunked=true")
             fids.formUnion(page.files.map(\.fid))
             if page.isIncomplete { isIncomplete = true }
+            // A next key that does not advance would repeat the page forever.
             next = page.next.flatMap { NeedleKey($0) }.flatMap { $0 > first ? $0 : nil }
         }
         guard isIncomplete else { return }

@@ -3,12 +3,12 @@ import CommandSupport
 import Flags
 import Model
 
-/// The flags with which commands for files reach the cluster.
+/// The flags with which `upload`, `download`, `cat` and `stat` reach the cluster.
 struct TransferFlags: Sendable {
-    /// The seconds that a tree waits by default, which cover the reboot of a machine.
+    /// The default `-patience` with `-list`, which covers the reboot of a machine.
     private static let listSeconds = 300
     private static let parallelLimit = 64
-    /// The size limit of a buffered response, which is that of a manifest.
+    /// The size limit of a buffered response, which must hold the largest manifest.
     private static let responseLimit = 64 << 20
 
     let master: MasterList
@@ -47,6 +47,7 @@ struct TransferFlags: Sendable {
         guard list != "", list != "-" else { throw UsageError("-list needs the name of a file") }
     }
 
+    /// Runs `body` with a client that these flags configure.
     func withClient<Value: Sendable>(
         _ body: @escaping @Sendable (ClusterClient) async throws -> Value
     ) throws -> Value {
@@ -58,7 +59,7 @@ struct TransferFlags: Sendable {
         }
     }
 
-    /// Prints the totals of a tree, and throws unless it is complete.
+    /// Prints the totals of a tree's transfer, and throws unless it is complete.
     func conclude(_ totals: TreeTotals, _ verb: String) throws {
         Terminal.error(
             "weed: \(verb) \(Quantity.count(totals.transferred, "file")) (\(Quantity.size(totals.bytes))); "
@@ -75,7 +76,7 @@ struct TransferFlags: Sendable {
 }
 
 extension FlagReader {
-    /// Reads the flag that all commands for files share.
+    /// Reads `-usePublicUrl`, which all commands for files share.
     var usesPublicURL: Bool {
         isOn("usePublicUrl", "Reach the volume servers at their public URLs.")
     }

@@ -4,7 +4,8 @@ import ClusterClient
 import CommandSupport
 import Model
 
-/// Names the placement flags of an upload that its unchanged files, which stay in place, do not meet.
+/// Tells the user which placement flags of an upload do not hold for its unchanged files, since
+/// those stay where they are.
 struct UnappliedFlags: Sendable {
     private struct Lookup: Decodable, Sendable {
         struct Location: Decodable, Sendable { var dataCenter: String? }
@@ -27,7 +28,7 @@ struct UnappliedFlags: Sendable {
         ].filter { !$0.value.isEmpty }
     }
 
-    /// Returns the notices for the unchanged files, of which `counts` has the number in each volume.
+    /// Returns the notices about the unchanged files; `counts` has their number in each volume.
     func notices(for counts: [VolumeID: Int]) async -> [String] {
         var files: [String: Int] = [:]
         await OrderedWork.run(counts.keys, parallel: Self.parallel) { id in
@@ -41,6 +42,7 @@ struct UnappliedFlags: Sendable {
         }
     }
 
+    /// Describes each way in which a volume differs from the flags.
     private func differences(of id: VolumeID) async -> [String] {
         guard let volume = try? await client.catalogVolume(id) else {
             return given.map { "-\($0.name)=\($0.value) is not applied" }

@@ -9,13 +9,15 @@ import Platform
 
 /// Tells the leader how a run of `weed backup` has ended.
 struct BackupReporter: Sendable {
-    /// The number of Unicode scalars that are sent of an error.
+    /// The most Unicode scalars of an error that are sent.
     private static let errorLimit = 400
     /// How long the report may delay the end of an interrupted run.
     private static let interruptSeconds = 3
 
     private let masters: MasterList
+    /// The request parameters that identify the backup's schedule.
     private let name: [(String, String)]
+    /// A random id, by which the leader counts a repeated report only once.
     private let run = String(UInt64.random(in: .min ... .max), radix: 16)
     private let began = ContinuousClock.now
 
@@ -26,7 +28,8 @@ struct BackupReporter: Sendable {
 
     /// Returns the parameters by which the leader knows a schedule.
     static func name(directory: String, scope: VolumeScope) -> [(String, String)] {
-        // Links stay unresolved, so that a run has the same name while its disk is missing.
+        // Symbolic links are not resolved, so that a run has the same name even while its disk is
+        // missing.
         let base = directory.hasPrefix("/") ? "" : FileManager.default.currentDirectoryPath
         let parts = PathText.components("\(base)/\(directory)").filter { $0 != "." }
         var name = [("directory", PathText.shown("/" + parts.joined(separator: "/")))]
@@ -37,7 +40,7 @@ struct BackupReporter: Sendable {
 
     /// Reports the run, which was complete if `error` is `nil`.
     ///
-    /// Only a warning follows if that fails, because the backup itself is not affected.
+    /// A failure of the report is only a warning, because the backup itself is not affected.
     func report(error: String?) {
         let reason = String(
             String.UnicodeScalarView((error ?? "").unicodeScalars.prefix(Self.errorLimit)))

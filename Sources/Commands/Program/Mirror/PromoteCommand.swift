@@ -23,12 +23,12 @@ struct PromoteCommand: Previewable {
             clients to this site afterwards.
             """, DryRun.option(PromoteCommand.init))
 
-    /// What the operator has to know of a promotion.
+    /// What the operator has to know before a promotion.
     private struct Notes {
-        /// These need a confirmation.
+        /// The possible losses, which need a confirmation.
         var risks: [String] = []
         var warnings: [String] = []
-        /// The volumes to delete first.
+        /// The volumes to delete before the promotion.
         var dropped: [VolumeID] = []
 
         func print() {
@@ -62,7 +62,7 @@ struct PromoteCommand: Previewable {
         guard isForced || !dropsDeleted else { throw UsageError("-dropDeleted needs -force") }
     }
 
-    /// Returns the notes for a takeover, or `nil` if the site is the primary already.
+    /// Returns the notes for a forced promotion, or `nil` if the site is already the primary.
     private func takeoverNotes(_ site: RemoteSite) throws -> Notes? {
         let status = try site.status()
         guard status.state.role != .none else {
@@ -76,6 +76,7 @@ struct PromoteCommand: Previewable {
             dropped: isDropping ? status.findings.deletedVolumes : [])
     }
 
+    /// Returns the notes for a planned promotion.
     private func switchoverNotes(_ site: RemoteSite, _ other: RemoteSite) throws -> Notes {
         let status = try site.status()
         guard status.state.role == .standby else { return Notes() }
@@ -138,6 +139,7 @@ struct PromoteCommand: Previewable {
         try site.print("\(site.name) is the primary: point your clients to it", as: admin.format)
     }
 
+    /// Runs a planned promotion; an interrupt undoes it, so that the old primary goes on.
     private func switchOver(_ site: RemoteSite, from other: RemoteSite) throws {
         let isStopped = Atomic(false)
         let hasBegun = Atomic(false)

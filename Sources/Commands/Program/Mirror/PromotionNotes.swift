@@ -6,7 +6,8 @@ import Mirror
 import Model
 import ReplicaControl
 
-/// Says how a site differs from its primary, before clients come to depend on it.
+/// Describes how a site differs from its primary, for the operator who is about to promote or
+/// detach it.
 struct PromotionNotes {
     /// The maximum number of rules that are named for each site.
     private static let ruleLimit = 10
@@ -69,7 +70,8 @@ struct PromotionNotes {
         return all
     }
 
-    /// What a switchover drops.
+    /// The warning that a switchover deletes the standby's copies of volumes that the primary has
+    /// deleted.
     var droppedVolumes: [String] {
         guard findings.deletedCount > 0 else { return [] }
         return [
@@ -87,14 +89,17 @@ struct PromotionNotes {
                 try await cluster.seriousTroubles()
             }
         } catch {
-            // Only the gRPC ports have to be within reach.
+            // A failure is only a warning, because a promotion needs just the gRPC ports, and this
+            // is HTTP.
             Terminal.error(
                 "weed: warning: the health of \(site.name) was not checked: \(error)", .warning)
             return []
         }
     }
 
-    /// Returns the settings and rules that differ; without `peer`, the remembered ones count.
+    /// Returns the settings and rules that differ.
+    ///
+    /// Without `peer`, the site is compared with the partner's profile that it remembers.
     func differingRules(from peer: RemoteSite?) throws -> [String] {
         let (own, other) = try LiveMirror().run { [site, status] _ in
             (

@@ -10,9 +10,13 @@ import Sockets
 import Synchronization
 import WireMessages
 
-/// Reaches a site's masters and volume servers over gRPC.
+/// The ``SiteAccess`` of the real commands, which reaches a site's masters and volume servers over
+/// gRPC.
 final class RemoteSite: SiteAccess {
-    /// A question's timeout doubles while it expires, because a first list may be long and the link slow.
+    /// The range of the timeout for the questions of each round.
+    ///
+    /// It doubles while a server is slow, because its first listing may be long and the link
+    /// narrow.
     private static let questionTimeouts = Duration.seconds(5)...Duration.seconds(20)
     private static let changeTimeout = Duration.seconds(30), copyTimeout = Duration.seconds(300)
 
@@ -21,9 +25,11 @@ final class RemoteSite: SiteAccess {
     private var masters: [PeerAddress] { masterList.masters }
     /// The index of the master to ask first.
     private let preferred = Atomic(0)
-    /// Files travel on connections of their own, so that they do not delay the rounds.
+    /// The connections for questions and for files, which are separate so that files do not delay
+    /// the rounds.
     private let control = PeerChannels(loops: .shared, connectionLimit: 4096),
         bulk = PeerChannels(loops: .shared, connectionLimit: 4096)
+    /// The current timeout of each server that needs more than the shortest.
     private let slow = Mutex<[PeerAddress: Duration]>([:])
 
     init(_ list: MasterList) {
@@ -31,6 +37,7 @@ final class RemoteSite: SiteAccess {
         masterList = list
     }
 
+    /// Makes a call, and explains the error of a server that does not have the method.
     private func call<Request, Response>(
         _ address: PeerAddress, on channels: PeerChannels, timeout: Duration,
         _ method: UnaryMethod<Request, Response>, _ request: Request
@@ -52,6 +59,8 @@ final class RemoteSite: SiteAccess {
         }
     }
 
+    /// Makes a call with a timeout of twice the time that the server's last answer took, within the
+    /// limits.
     private func ask<Request, Response>(
         _ address: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request
     ) async throws(StepError) -> Response {
@@ -66,6 +75,7 @@ final class RemoteSite: SiteAccess {
             method, request)
     }
 
+    /// Asks the masters in turn, and prefers the one that has answered from then on.
     func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
         async throws(StepError) -> SiteOverview
     {
@@ -103,7 +113,7 @@ final class RemoteSite: SiteAccess {
         do {
             return try await control.admit(request, at: masters[preferred.load(ordering: .relaxed)])
         } catch {
-            // The next question goes to another master, if this one is gone.
+            // Describing the site finds a master that answers, to which the next question goes.
             _ = try? await describe()
             throw error
         }
@@ -152,7 +162,7 @@ final class RemoteSite: SiteAccess {
 
 /// The real clock and tasks of a mirror command.
 struct LiveMirror: MirrorEnvironment {
-    /// The log of a service; other commands write to standard error.
+    /// The log of `weed mirror run`; without one, messages go to standard error.
     var logger: Logger?
     let origin = ContinuousClock.now
 

@@ -6,20 +6,24 @@ import Platform
 import ReplicaControl
 import Synchronization
 
-/// Counts or lists what a resolution does, and saves the files that lose.
+/// Counts what `weed mirror resolve` or `refill` does with files, and saves the versions that lose.
+///
+/// In a dry run, it lists each file in the preview instead of saving anything.
 final class ResolutionAccount: ResolutionOutput {
-    /// Beyond this many files of a volume, another attempt at it may count a file again.
+    /// The most files of a volume that are remembered; beyond it, a retry may count a file again.
     private static let rememberedLimit = 1 << 20
 
     private struct Tally {
         var counts: [Resolution: Int] = [:]
-        /// The latest volume, and its files that an earlier attempt may have noted.
+        /// The latest volume.
         var volume: VolumeID = 0
+        /// The keys and cookies of that volume's counted files, which a retry must not count again.
         var noted: Set<[UInt64]> = []
     }
 
     private struct Files {
         var saver: RecordSaver?
+        /// The file at ``listPath``, once it has been created.
         var list: (any DiskFile)?
         /// The lines that the list does not have yet.
         var lines: [UInt8] = []
@@ -29,7 +33,7 @@ final class ResolutionAccount: ResolutionOutput {
     private let preview: Preview?
     private let tally = Mutex(Tally())
     private let files = Mutex(Files())
-    /// The list of the deletes that were not applied; each run has its own.
+    /// The file that lists the deletes which were not applied; each run has its own.
     let listPath: String
 
     /// Creates an account; the directory is created at once unless `isLazy`.
@@ -44,7 +48,7 @@ final class ResolutionAccount: ResolutionOutput {
 
     subscript(resolution: Resolution) -> Int { tally.withLock { $0.counts[resolution] ?? 0 } }
 
-    /// A line for each thing that was done to files.
+    /// One line for each outcome, with its number of files.
     var lines: [String] {
         Resolution.allCases.filter { self[$0] > 0 }.map {
             "\(Quantity.count(self[$0], "file")) \($0.text)"
@@ -55,6 +59,7 @@ final class ResolutionAccount: ResolutionOutput {
         for resolution in Resolution.allCases { json.field(resolution.field, self[resolution]) }
     }
 
+    /// Runs `body` with the saver and the directory, and creates those first if necessary.
     private func withFiles(_ body: @Sendable (inout Files, RecordSaver, String) throws -> Void)
         throws(StepError)
     {
@@ -98,7 +103,7 @@ final class ResolutionAccount: ResolutionOutput {
                 tally.volume = file.volume
                 tally.noted = []
             }
-            // A change that was applied does not come up again.
+            // A change that was applied does not come up in a retry, so it need not be remembered.
             let isApplied = resolution == .copied || resolution == .deleted
             guard isApplied || tally.noted.insert([file.key, UInt64(file.cookie)]).inserted else {
                 return false

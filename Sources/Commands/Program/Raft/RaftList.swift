@@ -92,6 +92,7 @@ extension RaftCommand {
                     + "resolution and the network")
         }
 
+        /// Formats a member as one line of the text output.
         private static func row(_ found: AdminMember) -> String {
             let member = found.member
             var row = "\(Hexadecimal.text(member.id))  \(member.address)  "

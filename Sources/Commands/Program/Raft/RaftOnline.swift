@@ -38,6 +38,7 @@ extension RaftCommand {
             }
         }
 
+        /// Sends a request to one master, and follows its redirects to the leader.
         private static func send(
             _ request: AdminRequest, to master: String
         ) async throws -> AdminResponse {

@@ -64,6 +64,7 @@ extension RaftCommand {
 
 /// Formats an intact Raft log for `weed raft status`.
 enum RaftStatusText {
+    /// Returns the log's status as lines of text.
     static func lines(_ log: OfflineStatus.Contents) -> [String] {
         let vote = log.hardState.vote
         let removal = log.nodeState.removedAt.map { " at entry \($0)" } ?? ""

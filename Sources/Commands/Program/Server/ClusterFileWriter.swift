@@ -9,6 +9,7 @@ import Synchronization
 /// A call waits at most two seconds, because heartbeats must continue while a disk stalls.
 final class ClusterFileWriter: Sendable {
     private let writers: [(file: ClusterFile, thread: WorkerPool)]
+    /// What the files should contain; each write takes the latest value.
     private let content: Mutex<(memory: ClusterMemory, site: SiteState)>
     private let savedSite: Mutex<SiteState>
 
@@ -32,7 +33,7 @@ final class ClusterFileWriter: Sendable {
         write()
     }
 
-    /// Returns whether the role is durable.
+    /// Saves the site's role in its mirror, and returns whether that is durable in some directory.
     func save(_ site: SiteState) -> Bool {
         content.withLock { $0.site = site }
         write()

@@ -35,6 +35,7 @@ actor SecurityReloader {
         }
     }
 
+    /// Logs the outcome of a poll, which is `nil` if the files have not changed.
     static func log(_ outcome: Result<Void, SecurityError>?) {
         switch outcome {
         case .success: Terminal.error("weed: security settings changed and were reloaded")
@@ -62,6 +63,7 @@ actor SecurityReloader {
         }
     }
 
+    /// Updates the flags from which the status and the metrics report problems.
     private func publish() {
         access.control.hasFailedReload = hasInvalidOptions || monitor.failure != nil
         access.control.hasExpiringCertificate = TLSStatus().entries.contains {

@@ -3,7 +3,9 @@ import Platform
 import Needles
 
 extension VolumeLimit {
-    /// The limits that follow from the settings of the system; an unreadable setting sets none.
+    /// The limits on the number of volumes that follow from the system's settings.
+    ///
+    /// A setting that cannot be read imposes no limit.
     static var ofThisProcess: [VolumeLimit] {
         // A server raises its soft limit of open files to the hard limit.
         let files = OpenFiles.hardLimit.map(VolumeLimit.descriptors)

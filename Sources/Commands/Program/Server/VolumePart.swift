@@ -107,6 +107,8 @@ struct VolumePart: Sendable {
         }
     }
 
+    /// Returns the link to the masters, and the writer of the `cluster.json` in which the server
+    /// remembers them.
     private static func makeLink(
         _ settings: VolumeSettings, _ channels: PeerChannels, _ context: ServerProcess.Context
     ) throws(CommandFailure) -> (MasterLink, ClusterFileWriter) {
@@ -152,6 +154,7 @@ struct VolumePart: Sendable {
             volumeCount: service.store.volumes.count, recoveryLines: recoveryLines)
     }
 
+    /// What the recovery of the volumes has reported, cut to ``recoveryLineLimit`` lines.
     private var recoveryLines: [String] {
         let found = service.store.startReport.dropFirst()
         var lines = Array(found.prefix(VolumePart.recoveryLineLimit))

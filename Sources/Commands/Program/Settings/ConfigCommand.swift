@@ -28,6 +28,7 @@ enum ConfigCommand {
             part("volume", VolumeCommand.init),
         ])
 
+    /// Returns the subcommand that reads a server's flags, and shows them instead of starting it.
     private static func part(
         _ name: String, _ make: @escaping @Sendable (FlagReader) -> any Runnable & ServerRunnable
     ) -> Command {
@@ -121,6 +122,7 @@ private struct ShownSettings: Runnable {
             security[$0] != nil && !given.contains($0)
         }
         let settings = self.settings.filter { !names.contains($0.name) }
+        // These are the settings from `security.toml`, each with its value and its source.
         var more = names.map { name in
             let value = AccessSettings.isSecret(name) ? "(hidden)" : security[name] ?? ""
             return (name, value, security.source(of: name))

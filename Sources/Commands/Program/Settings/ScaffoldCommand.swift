@@ -77,6 +77,7 @@ struct ScaffoldCommand: Previewable {
         }
     }
 
+    /// The content of the file; `nil` for a file of SeaweedFS that weed does not use.
     private var text: String? {
         switch kind {
         case .weed: ScaffoldCommand.settings([MasterCommand.command, VolumeCommand.command])
@@ -87,6 +88,7 @@ struct ScaffoldCommand: Previewable {
         }
     }
 
+    /// Returns a sample of `weed.toml` with the settings of these commands.
     private static func settings(_ parts: [Command]) -> String {
         SampleFile(
             """

@@ -32,6 +32,8 @@ extension TLSStatus {
         return lines
     }
 
+    /// Writes the TLS mode, the expiry of the certificates, and the counts of plaintext and refused
+    /// connections.
     func writeMetrics(to text: inout MetricsText) {
         text.gauge("weed_tls_mode", "1 for the current TLS mode: off, allow, prefer or require.") {
             for each in Mode.allCases { $0.add(["mode": each.rawValue], each == mode ? 1 : 0) }

@@ -96,6 +96,7 @@ enum TierCommand {
         }
     }
 
+    /// Describes the number and size of the objects in some folders, as in "3 objects (40 MB)".
     private static func amount(_ rows: [BucketSurvey.Row]) -> String {
         Quantity.count(rows.reduce(0) { $0 + $1.objects }, "object")
             + " (\(Quantity.size(rows.reduce(0) { $0 &+ $1.bytes })))"

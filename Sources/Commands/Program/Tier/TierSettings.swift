@@ -13,9 +13,13 @@ enum TierSettings {
         "url", "region", "access_key", "secret_key", "session_token", "storage_class", "ca",
     ].map { "tier.\($0)" }
 
-    /// Returns the settings, or `nil` if there are none; errors quote no value, which could be a key.
+    /// Returns the settings, or `nil` if there are none.
+    ///
+    /// Errors never quote a value, because it could be a secret key.
     static func read(_ settings: SecuritySettings) throws(SecurityError) -> S3Settings? {
         guard names.contains(where: { settings[$0] != nil }) else { return nil }
+        /// Returns a setting without surrounding white space, and throws unless it is one word of
+        /// ASCII.
         func word(_ name: String) throws(SecurityError) -> String? {
             // A variable that was filled from a file often ends in a line break.
             guard let words = settings[name]?.split(whereSeparator: \.isWhitespace) else {

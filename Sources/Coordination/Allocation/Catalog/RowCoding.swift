@@ -22,6 +22,7 @@ struct RowWriter {
         bytes.append(contentsOf: text.utf8)
     }
 
+    /// Appends a directory id as eight big-endian bytes.
     mutating func put(_ place: DirectoryID) {
         var shift: UInt64 = 64
         while shift > 0 {
@@ -30,6 +31,7 @@ struct RowWriter {
         }
     }
 
+    /// Appends a volume's row; one byte of flags says whether encodings follow it.
     mutating func put(_ row: VolumeRow) {
         put(UInt64(row.id))
         put(row.revision)
@@ -102,7 +104,8 @@ struct RowWriter {
         if let type = rule.moveTo { put(type) }
         if rule.encodeAfter != nil { put(rule.encodeAfterSeconds ?? 0) }
         if let seconds = rule.tierAfterSeconds {
-            // All bits are taken, so a zero in the place of the ratio announces a second byte of them.
+            // All eight bits are taken, so the last one is shared. A zero, which no ratio begins
+            // with, announces a second byte of bits: 1 for this field, and 128 for the ratio.
             bytes += [0, rule.shards == nil ? 1 : 129]
             put(seconds)
         }
@@ -161,11 +164,13 @@ struct RowReader {
         return bytes[position - 1]
     }
 
+    /// Unwraps a decoded value, or throws if it was invalid.
     private func checked<Value>(_ value: Value?) throws(MasterCodingError) -> Value {
         guard let value else { throw .invalidRow(at: position) }
         return value
     }
 
+    /// Reads an unsigned LEB128 varint.
     private mutating func number() throws(MasterCodingError) -> UInt64 {
         var value: UInt64 = 0
         var shift: UInt64 = 0
@@ -194,6 +199,7 @@ struct RowReader {
         return String(decoding: bytes[position - count..<position], as: UTF8.self)
     }
 
+    /// Reads a directory id.
     private mutating func place() throws(MasterCodingError) -> DirectoryID {
         var bits: UInt64 = 0
         let end = position + 8
@@ -266,11 +272,13 @@ struct RowReader {
         var name = try text()
         var publicURL = ""
         var grpcPort = UInt64(0)
+        // An empty name announces the optional fields, which the real name follows.
         if name.isEmpty {
             publicURL = try text()
             grpcPort = try number()
             name = try text()
         }
+        // The ids of unconverted volumes are appended to the server's id, each after a zero byte.
         let server = try text().split(
             separator: "\0" as Character, omittingEmptySubsequences: false)
         var row = DirectoryRow(name: name, serverID: String(server[0]), url: try text())
@@ -299,6 +307,7 @@ struct RowReader {
             rule.encodeAfter = seconds == 0 ? .never : .seconds(seconds)
         }
         var hasRatio = fields & 128 != 0
+        // A zero in the place of the ratio announces a second byte of bits.
         if hasRatio, bytes[position...].first == 0 {
             position += 1
             let more = try byte()

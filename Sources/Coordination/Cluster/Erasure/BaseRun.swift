@@ -9,6 +9,7 @@ struct BaseRun: Sendable {
 
     init(_ job: JobRun) { self.job = job }
 
+    /// Returns the base of an encoding, and throws unless the catalog lists that as ready.
     func ready(_ encoding: EncodingID, in set: ReplicaSet) throws(StepError) -> Base {
         guard let entry = set.row.encodings[encoding], entry.isReady else {
             throw StepError(.stale, "the encodings of volume \(id) have changed")
@@ -16,7 +17,10 @@ struct BaseRun: Sendable {
         return Base(entry.encoding, in: set)
     }
 
-    /// Lists a new encoding as pending, and has a member write it; without a ratio, as objects.
+    /// Lists a new encoding as pending in the catalog, and has the member in `directory` write its
+    /// base.
+    ///
+    /// With a `ratio` the base is written as shards, and without one as objects.
     func write(
         from directory: DirectoryID, _ ratio: ShardRatio? = nil, _ domain: FailureDomain? = nil,
         to targets: [ShardTarget] = []
@@ -47,6 +51,7 @@ struct BaseRun: Sendable {
         return encoding
     }
 
+    /// Verifies a base that was just written, and lists its encoding as ready.
     func confirm(_ encoding: Encoding) async throws(StepError) {
         try await requireIntact(encoding)
         try await job.update { row throws(StepError) in
@@ -57,9 +62,10 @@ struct BaseRun: Sendable {
         }
     }
 
-    /// Throws unless the base is complete, or with `needsParity` false, at least readable.
+    /// Throws unless the base is complete, or at least readable if `needsParity` is `false`.
     ///
-    /// Every member but those that are `leaving` has to find the objects, because it may have another bucket.
+    /// Each member that is not `leaving` must find the objects itself, because servers may have
+    /// different buckets.
     func requireIntact(_ encoding: Encoding, needsParity: Bool = true, leaving: [DirectoryID] = [])
         async throws(StepError)
     {
@@ -74,6 +80,7 @@ struct BaseRun: Sendable {
         try await find(encoding, on: members)
     }
 
+    /// Throws unless each of the members finds all objects of the encoding in its bucket.
     func find(_ encoding: Encoding, on members: [ObservedReplica]) async throws(StepError) {
         let results = await members.inParallel { member throws(StepError) in
             try await ShardRun(job).perform(
@@ -88,6 +95,7 @@ struct BaseRun: Sendable {
         }
     }
 
+    /// Verifies all of the volume's bases.
     func scrub() async throws(StepError) {
         try await ShardRun(job).scrub()
         for base in try job.currentReplicas().bases where base.shards == nil {

@@ -12,6 +12,10 @@ struct DecodingPlanner<Map: ClusterMap> {
         self.set.row.encodings.plainReplication ?? self.set.row.replication
     }
 
+    /// Plans to turn the members that stay into full replicas, and to drop the other members and
+    /// the shards.
+    ///
+    /// With `force`, the files that the shards cannot supply are given up.
     func decode(force: Bool) throws(Obstacle) -> Job {
         guard set.isEncoded || set.row.encodings.plainReplication != nil else {
             var job = Job(.decode, set, [])
@@ -40,21 +44,24 @@ struct DecodingPlanner<Map: ClusterMap> {
     private func decodeWithLoss() throws(Obstacle) -> Job {
         guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
         if set.responsive.isEmpty { try planner.requireRebasable(set) }
-        // Those that stay heal from those that go, which must then know which files they lack.
+        // The members that stay heal from those that are dropped, so those must also know which
+        // files they lack.
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
         for member in set.responsive
         where member.base != nil && rewrites.sites(for: member).first?.isInPlace != true {
             throw rewrites.shortage(
                 for: "a full replica, beside the thin one on \(member.server.url),")
         }
-        // Members without a base may be unable to reconcile. Once they are full they can, and the
-        // checker completes the decode.
+        // Members whose base is lost may be unable to reconcile. Once they are full replicas they
+        // can, and the checker completes the decode.
         let canComplete = (try? planner.requireRebasable(set)) != nil
         let rest = canComplete ? completion(keeping: choose(among: set.members)) : []
         let readersFirst = set.responsive.sorted { !$0.failsToReadObjects && $1.failsToReadObjects }
         return job(rebasing: readersFirst, force: true, then: rest)
     }
 
+    /// Returns whether full replicas at `sites` satisfy the replication, or every member has a
+    /// site.
     private func areEnough(_ sites: [RewriteSite]) -> Bool {
         sites.count == set.members.count
             || replication.fit(sites.map(\.server.location)) == replication.copies
@@ -105,6 +112,8 @@ struct DecodingPlanner<Map: ClusterMap> {
         return [.verify(without: drop), .reconfigure(change)] + removals
     }
 
+    /// Returns a job that turns the thin ones among `members` into full replicas, and then runs
+    /// `rest`.
     private func job(rebasing members: [ObservedReplica], force: Bool, then rest: [Step]) -> Job {
         let thin = members.filter { $0.base != nil }
         let rebases = thin.map { Step.erasure(.rebase($0.directory, .full(acceptsLoss: force))) }

@@ -15,6 +15,12 @@ struct EncodingPlanner<Map: ClusterMap> {
 
     // MARK: Encoding
 
+    /// Plans to encode the volume with the ratio `wanted`, or with its usual ratio if that is
+    /// `nil`.
+    ///
+    /// The shards must survive the loss of a `domain`, if one is given. A volume that already has
+    /// the ratio keeps its shards, and the job only spreads them or completes an interrupted
+    /// encode.
     func encode(_ wanted: ShardRatio?, domain: FailureDomain?) throws(Obstacle) -> Job {
         guard !set.isTiered else {
             throw Obstacle(.refused, "it is tiered: decode it first (weed volume decode \(set.id))")
@@ -62,6 +68,8 @@ struct EncodingPlanner<Map: ClusterMap> {
         guard row.encodings.listed.count < VolumeEncodings.limit / 2 else {
             throw Obstacle(.refused, "its earlier shards are still in use: see weed cluster status")
         }
+        // Prefer fewer damaged files, then a full replica, then a server that has not failed
+        // lately, then an emptier server.
         func rank(_ member: ObservedReplica) -> (UInt32, Int, Int, Double) {
             (
                 member.status?.damagedFiles ?? 0, member.base == nil ? 0 : 1,
@@ -72,6 +80,8 @@ struct EncodingPlanner<Map: ClusterMap> {
         return set.members.sorted { rank($0) < rank($1) }
     }
 
+    /// Plans to write new shards from a full replica, which is first moved to a site with room if
+    /// necessary.
     private func encodeAnew(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle) -> Job {
         try planner.requireErasureCoding()
         let members = try sources()
@@ -135,6 +145,7 @@ struct EncodingPlanner<Map: ClusterMap> {
         return found
     }
 
+    /// Throws unless the member's server, format and data allow encoding.
     private func requireEncodable(_ member: ObservedReplica) throws(Obstacle) {
         guard member.server.supports(.shards) else {
             throw Obstacle(.refused, "\(member.server.lacksErasureCoding): upgrade it")
@@ -192,6 +203,8 @@ struct EncodingPlanner<Map: ClusterMap> {
         return job
     }
 
+    /// Plans the rebuild of lacking shards for a repair, or returns `nil` if there is none to do
+    /// first.
     private func requestedRebuild() throws(Obstacle) -> Job? {
         guard let base = set.shardSets.last(where: { !$0.isComplete && $0.isReadable }) else {
             return nil
@@ -263,6 +276,8 @@ extension Planner {
         try require(.erasureCoding, for: "erasure coding")
     }
 
+    /// Throws unless every master can store `format`; `feature` names what needs it, for the
+    /// message.
     func require(_ format: StateFormat, for feature: String) throws(Obstacle) {
         if let blocker = map.formatBlockers[format] { throw Obstacle(.refused, blocker) }
         guard !map.catalog.isEnabled else { return }

@@ -2,7 +2,11 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// Executes the steps that ``ExtractionPlanner`` plans.
+/// Executes the steps that ``ExtractionPlanner`` plans, which build a full replica from shards
+/// alone.
+///
+/// A conversion does this with SeaweedFS's shards, which it first freezes. A salvage does it with
+/// weed's own shards, when no replica of the volume is left.
 struct Extraction {
     let job: JobRun
 
@@ -12,7 +16,9 @@ struct Extraction {
 
     // MARK: Freezing
 
-    /// Freezes SeaweedFS's shards, and returns them.
+    /// Freezes SeaweedFS's shards on these servers, and returns them.
+    ///
+    /// If the job `converts`, the catalog first records that the conversion has begun.
     func freeze(on keys: [ServerKey], converts: Bool) async throws(StepError) -> [ObservedShard] {
         let set = try job.currentShards()
         var encoding = job.environment.newEncoding(.standard)
@@ -50,6 +56,7 @@ struct Extraction {
 
     // MARK: Extracting
 
+    /// Builds the replica on a server, and records it in the catalog.
     func run(on key: ServerKey, acceptsLoss: Bool) async throws(StepError) {
         let set = try job.currentShards()
         let target = try job.server(key)
@@ -72,6 +79,7 @@ struct Extraction {
         try await commitConversion(on: target)
     }
 
+    /// Has the target write a replica from the shards, and notes in the job what was lost.
     private func build(
         _ encoding: Encoding, from shards: [ObservedShard], _ set: ReplicaSet,
         on target: ConnectedServer, acceptsLoss: Bool
@@ -107,6 +115,7 @@ struct Extraction {
         job.updateJob { $0.remark += $0.remark.isEmpty ? loss : "; \(loss)" }
     }
 
+    /// Makes the new replica the volume's member, which ends the conversion in the catalog.
     private func commitConversion(on target: ConnectedServer) async throws(StepError) {
         let replica = try job.currentReplicas().require(on: target.key)
         let others = try job.environment.withState { _, map, _ in
@@ -126,6 +135,7 @@ struct Extraction {
         }
     }
 
+    /// Builds a replica from the best of weed's own shards, whatever that loses, and accepts it.
     private func salvage(_ set: ReplicaSet, on target: ConnectedServer) async throws(StepError) {
         guard set.hasOnlyShards || set.isLive else { throw changed }
         let shards = try await newestShards(of: set)

@@ -46,6 +46,7 @@ extension JobRun {
         }
     }
 
+    /// The encoding that an earlier step of this job has written.
     private var writtenEncoding: Encoding {
         guard let written else { preconditionFailure("the job uses shards before it writes them") }
         return written
@@ -85,7 +86,8 @@ extension JobRun {
             scheduler, map, conditions -> Bool? in
             result = scheduler.startPart(toward: goal, of: id, map, conditions)
             guard case .failure(let obstacle) = result, obstacle.kind == .busy else { return true }
-            // Other jobs are certain to end, but any other obstacle may last.
+            // A wait behind other jobs has no deadline, because those are certain to end. Any other
+            // obstacle may last, so its wait is limited.
             deadline = obstacle.isQueue ? nil : deadline ?? conditions.now + JobRun.reportTimeout
             if let deadline, conditions.now >= deadline { return true }
             return nil
@@ -111,6 +113,7 @@ extension JobRun {
         return set
     }
 
+    /// Records in the job and the log that a server could not restore some files.
     func reportLoss(of files: UInt64, on server: ConnectedServer) {
         guard files > 0 else { return }
         updateJob { $0.lostFiles = max($0.lostFiles, files) }
@@ -122,6 +125,7 @@ extension JobRun {
 }
 
 extension Scheduler {
+    /// Plans the next part of a running job from the current state, and claims its room and load.
     mutating func startPart(
         toward goal: Goal, of id: VolumeID, _ map: some ClusterMap, _ conditions: Conditions
     ) -> Result<Job?, Obstacle> {

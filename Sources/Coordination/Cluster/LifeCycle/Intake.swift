@@ -2,26 +2,32 @@ import Allocation
 package import Model
 package import ReplicaControl
 
-/// Decides whether a sound volume takes new files; assigns, growth and encoding all ask this type.
+/// Decides whether a healthy volume takes new files; assigns, growth and encoding all ask this
+/// type.
 ///
-/// A volume that is *closed* gets no more assigns. Ids that were assigned, and overwrites, still work.
+/// A volume that is *closed* gets no more assigns, but ids that were assigned, and overwrites,
+/// still work. Its *window* is the time after its first file for which it stays open.
+/// `docs/design/space.md` gives the reasons.
 package struct Intake {
     /// Why a volume is closed, from the least to the most compelling reason.
     package enum Closure: Sendable, Hashable, Comparable {
-        /// The first file is so old that later ones would hold back its expiry or a rule's step.
+        /// The first file is so old that later files would delay its expiry, or its rule's next
+        /// step.
         case aged
         case full
         /// The disk of a member is nearly full.
         case lowOnSpace
     }
 
-    /// The share of a TTL or of a rule's age for which a volume takes files, as a divisor.
+    /// The window is the TTL, or the age of the rule's next step, divided by this number.
     ///
-    /// Expired files, and files that wait for their step, then take a fifth of what the others do.
+    /// Files that have expired or wait for their step then take a fifth of the space that the
+    /// others do.
     private static let windowDivisor: UInt64 = 5
-    /// The share of its size limit below which a volume is *small*, as a divisor.
+    /// A volume is *small* below its size limit divided by this number.
     private static let smallDivisor: UInt64 = 16
-    /// How long a small volume stays open, so that a slow collection gains four volumes a year.
+    /// The window of a small volume in seconds, so that a slow collection gains only four volumes a
+    /// year.
     private static let smallWindow: UInt64 = 92 * 86_400
     /// The files per second that justify an open volume.
     private static let busyRate = 500.0
@@ -30,10 +36,14 @@ package struct Intake {
 
     /// The size of the largest member, and the size at which the volume is full.
     package let size, sizeLimit: UInt64
+    /// Why the volume is closed, or `nil` if it is open.
     package private(set) var closure: Closure?
     /// The Unix second in which the volume closes by its age, unless it grows.
     package private(set) var closesAt: UInt64?
     /// How many open volumes the uploads to this one would keep busy.
+    ///
+    /// Each quarter of its size limit counts as one, or each 500 files per second if that gives
+    /// more.
     package private(set) var demand = 0.0
 
     /// Judges a volume by its size alone.
@@ -64,7 +74,8 @@ package struct Intake {
                 under: map.catalog.rules.rule(for: set.row.collection))
         else { return }
         if isSmall, history.formerSize < sizeLimit / Self.smallDivisor {
-            // Volumes with a TTL leave no trail, because they expire.
+            // A small volume stays open for longer, or a slow collection would leave many tiny
+            // volumes. Those with a TTL expire anyway, so their window is at most half of it.
             let ttl = set.row.ttl
             window = max(window, min(Self.smallWindow, ttl.isNone ? .max : ttl.seconds / 2))
         }
@@ -81,7 +92,7 @@ package struct Intake {
 
     package var isFull: Bool { size >= sizeLimit }
 
-    /// Whether replacing the volume by a new one would leave a trail of tiny volumes.
+    /// Whether the volume is so small that closing such volumes would leave many tiny ones.
     var isSmall: Bool { size < sizeLimit / Self.smallDivisor }
 
     /// Whether the volume is in its last tenth, in which its successors are created.

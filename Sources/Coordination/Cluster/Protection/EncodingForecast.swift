@@ -2,8 +2,10 @@ import Allocation
 package import Model
 import ReplicaControl
 
-/// Says beforehand which protection an encode gives up, and which losses will leave only reads.
+/// Predicts which protection a volume gives up by an encode, and which losses will then leave only
+/// reads.
 package struct EncodingForecast {
+    /// The protection of the volume's full replicas.
     let before: Protection
     let placement: ShardPlacement
     /// The replication setting of the thin replicas.
@@ -29,6 +31,7 @@ package struct EncodingForecast {
         return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
+    /// Returns how many hosts, racks or other groups hold shards.
     private func count(of unit: FailureUnit) -> Int {
         Set(placement.holders.map { $0.groups[unit] }).count
     }
@@ -45,7 +48,8 @@ package struct EncodingForecast {
     package static func ratio(survivingOneOf hosts: Int, otherThan present: ShardRatio)
         -> ShardRatio?
     {
-        // If the present ratio could survive, it is room that is lacking.
+        // If the present ratio could survive on so many hosts, they lack room, and another ratio
+        // would not help.
         guard Protection.limit(of: present, over: hosts) == 0 else { return nil }
         return [.standard, ShardRatio(data: 4, parity: 2), ShardRatio(data: 3, parity: 3)]
             .compactMap(\.self).first { Protection.limit(of: $0, over: hosts) > 0 }
@@ -57,7 +61,8 @@ package struct EncodingForecast {
     ) -> String? {
         let row = VolumeRow(
             VolumeInfo(id: 0, replication: replication), stage: .established, mode: .epochs)
-        // Shards stay in the data center of their volume if they can, so each one is a case.
+        // Shards stay in their volume's data center if they can, so each data center is tried as
+        // that one.
         for center in Set(servers.map(\.groups.dataCenter)).sorted() {
             let candidates = servers.map {
                 ShardPlacement.Candidate(
@@ -66,7 +71,7 @@ package struct EncodingForecast {
             }
             var placement = ShardPlacement(ratio, FailureDomain(replication))
             _ = placement.place(Array(0..<ratio.total), on: candidates)
-            // Such an encode is refused, which gives up nothing.
+            // An encode that cannot keep the placement rule is refused, so it gives up nothing.
             guard placement.keepsRule else { continue }
             let near = candidates.filter { !$0.isRemote }.map(\.server)
             let holders = servers.filter { server in

@@ -10,9 +10,11 @@ struct DiskFill {
     private static let low = 0.7
 
     let directories: [DirectoryID]
+    /// The bytes that volumes take, and the free bytes that they may still take.
     private let used, usable: Double
 
-    /// Returns the file systems with a server's directories of one type that are in service.
+    /// Returns one value for each file system on which a server has directories of this type in
+    /// service.
     static func all(on server: ConnectedServer, diskType: String, _ map: some ClusterMap)
         -> [DiskFill]
     {

@@ -1,12 +1,15 @@
 import Allocation
 import ReplicaControl
 
-/// The content with which restarted members went on, after the others were given up.
+/// Remembers the content with which restarted members resumed a volume, after its other members
+/// were given up.
 ///
-/// A member that returns with just this content had no change of its own. A comparison could not
-/// show that, because a file that was deleted meanwhile looks like a write that the members lack.
+/// A replica that returns later with exactly this content had no change of its own. A comparison
+/// could not show that, because a file that was deleted meanwhile looks like a write that the
+/// members lack.
 struct Resumption: Sendable {
     let digest: ReplicaDigest
+    /// The open ids that the members had when they resumed.
     private let openIDs: [OpenID]
 
     init(_ digest: ReplicaDigest, on members: [ObservedReplica]) {
@@ -22,9 +25,11 @@ struct Resumption: Sendable {
             }
     }
 
-    /// Returns whether all those members have been reopened or replaced, so it cannot hold again.
+    /// Returns whether all those members have been reopened or replaced, so that ``holds(in:)``
+    /// stays false.
     ///
-    /// Its first use does not end it, because further members may return later.
+    /// Using the resumption once does not make it obsolete, because further replicas may return
+    /// later.
     func isObsolete(in set: ReplicaSet) -> Bool {
         set.isWhole && set.isActive
             && set.members.allSatisfy { $0.status.map { openIDs.contains($0.openID) } == false }

@@ -3,10 +3,14 @@ import Model
 import ReplicaControl
 
 /// Plans the job that moves a volume's data into the object store.
+///
+/// One member compacts its replica if it can, and uploads it. Then every member is rebased, which
+/// replaces its data with a reference to the objects.
 struct TierPlanner<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
 
+    /// Returns the job, or throws if the volume cannot be tiered now.
     func tier() throws(Obstacle) -> Job {
         guard !set.isTiered else { return try completion() }
         try planner.require(.tiers, for: "tiering")
@@ -40,7 +44,7 @@ struct TierPlanner<Map: ClusterMap> {
         return job
     }
 
-    /// The garbage of a thin replica without deletes.
+    /// The number of deleted bytes that a thin replica reports even if nothing was deleted.
     private static var terminatorBytes: UInt64 { 32 }
 
     private func requireStore() throws(Obstacle) {
@@ -70,6 +74,7 @@ struct TierPlanner<Map: ClusterMap> {
 }
 
 extension ConnectedServer {
+    /// The message for a server that cannot reach a bucket, with its remedy.
     var lacksObjectStore: String {
         "\(url) has no object store: "
             + (supports(.sites) ? "add [tier] to its security.toml" : "upgrade it")

@@ -2,11 +2,16 @@ import ReplicaControl
 import Replication
 import Synchronization
 
-/// Notices that the standby lacks changes which the lag says it has, as after the loss of a disk.
+/// Checks the promise that the reported lag makes: the standby has every change that is older than
+/// the lag.
+///
+/// The promise is broken if a comparison finds that the standby lacks such a change, as after the
+/// loss of a disk. The lag is then unknown until the volume has caught up.
 final class LagPromise: Sendable {
     /// The standby should have every change from before this time.
     private let time: Duration
-    /// The same time on the clock of the source's leader, which spares most keys a closer look.
+    /// The same time on the wall clock of the source's leader, by which most keys are ruled out
+    /// cheaply.
     private let unixTime: Duration
     private let broken = Atomic(false)
 
@@ -21,6 +26,8 @@ final class LagPromise: Sendable {
 
     var isBroken: Bool { broken.load(ordering: .relaxed) }
 
+    /// Looks among the differing rows of a comparison for a change that the standby should already
+    /// have.
     func check(
         _ rows: [ReplicaDiff.Row], on source: SiteReplica, _ environment: any MirrorEnvironment
     ) async throws(StepError) {

@@ -2,7 +2,7 @@ import Model
 import ReplicaControl
 import Replication
 
-/// A place in a source up to which the standby has its changes.
+/// A place in a source replica's data file, up to which the standby has its changes.
 struct SourceCursor: Sendable, Equatable {
     var openID: OpenID
     var position: DataPosition
@@ -12,22 +12,29 @@ struct SourceCursor: Sendable, Equatable {
         position = source.entry.end
     }
 
+    /// Returns whether the replica has been neither reopened nor compacted since the cursor was
+    /// taken.
     func isValid(for source: SiteReplica) -> Bool {
         openID == source.entry.openID && position.file == source.entry.end.file
     }
 }
 
-/// The files in which a volume stays different, although its changes have been followed.
+/// The files in which a volume still differs between the sites, although all its changes were
+/// copied.
 struct Remainder: Sendable {
+    /// The numbers of files that the standby may not replace, and that the source cannot read.
     var disputed: UInt64 = 0, damaged: UInt64 = 0
+    /// Whether the sites differ in a file that has expired.
     var hasExpired = false
     /// The first of the disputed and damaged keys.
     private(set) var sample: Set<NeedleKey> = []
-    /// Whether one of them has changed since, so that the counts may be too high.
+    /// Whether a key of the sample has changed since it was counted, so that the counts may be too
+    /// high.
     var isOutdated = false
 
     var isEmpty: Bool { disputed == 0 && damaged == 0 && !hasExpired }
 
+    /// Adds keys to one of the counts, except those that the sample shows to be counted already.
     mutating func note(_ keys: [NeedleKey], as count: WritableKeyPath<Remainder, UInt64>) {
         guard !keys.isEmpty else { return }
         self[keyPath: count] = max(
@@ -37,15 +44,21 @@ struct Remainder: Sendable {
 }
 
 /// Brings one volume of the standby up to the source's state at the start of a round.
+///
+/// With a cursor, the pass copies the changes after it. Without one, or if the cursor turns out to
+/// be invalid, it compares the two replicas.
 struct VolumePass: Sendable {
     private var copier: FileCopier
+    /// A time at which all of the standby's files came from the source; see ``Verdict``.
     private let trustedAt: Duration?
     private let lease: Lease
     private let promise: LagPromise?
-    /// Where to go on from; without a cursor, the pass compares the replicas.
+    /// Where the pass continues in the source; `nil` makes it compare the replicas.
     private(set) var cursor: SourceCursor?
     private(set) var remainder: Remainder
+    /// How the copies of this pass have changed the standby's digest.
     private(set) var delta = ReplicaDigest()
+    /// The number of files that changed while they were copied, and so need another pass.
     private var missed = 0
     /// Why the standby has not taken a file; the rest of the pass then brings only deletes.
     private var refusal: StepError?
@@ -94,18 +107,23 @@ struct VolumePass: Sendable {
         }
     }
 
-    /// Copies the keys whose fingerprint on the source, as last seen, is not the standby's.
+    /// Copies or deletes those of the keys that differ between the sites.
+    ///
+    /// Each hint has the fingerprint that was last seen on the source, which is `nil` if it had no
+    /// file.
     private mutating func follow(_ hints: [(key: NeedleKey, content: UInt64?)])
         async throws(StepError)
     {
         let standby = try await KeyStates(hints.map(\.key), on: copier.target, environment)
-        // Another process may have copied newer files from another source by now.
+        // Without the lease, another process may have copied newer files from another replica by
+        // now.
         guard lease.isHeld(at: environment.now) else {
             throw StepError(.stale, "the masters have not answered for too long")
         }
         let differing = hints.filter {
             standby[$0.key]?.content != $0.content || standby[$0.key]?.isDamaged == true
         }.map(\.key)
+        // A contested key has a file on the standby, which only a verdict may replace.
         let contested = differing.filter { standby[$0]?.content != nil }
         var wanted = differing.filter { standby[$0]?.content == nil }
         var deleted = [NeedleKey]()
@@ -124,7 +142,8 @@ struct VolumePass: Sendable {
         do {
             if refusal == nil { outcome.add(try await copier.copy(wanted, over: standby)) }
         } catch {
-            // A full disk takes deletes, and needs them to get room again.
+            // The pass goes on with the deletes, which a full disk accepts and needs to get room
+            // again.
             guard error.kind == .refused || error.kind == .failed else { throw error }
             refusal = error
         }

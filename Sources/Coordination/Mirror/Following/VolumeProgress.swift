@@ -1,14 +1,18 @@
 import Model
 import ReplicaControl
 
-/// What is known about a volume that both sites have, and so what is left to do for it.
+/// What the mirror knows about a volume that both sites have, from which it decides what to do
+/// next.
 ///
-/// A cursor only saves work. It counts while the standby's digests are those that the copies
-/// predict, and any surprise leads to a comparison.
+/// The cursor only saves work. It is used while the standby's digests are those that the copies
+/// predict; anything unexpected leads to a full comparison.
 struct VolumeProgress: Sendable {
+    /// What a volume needs in this round.
     enum Need {
         case nothing
+        /// The changes after the cursor have to be copied.
         case changes(SourceCursor)
+        /// The replicas have to be compared in full.
         case comparison
     }
 
@@ -17,6 +21,7 @@ struct VolumeProgress: Sendable {
     private var sourceDigest: ReplicaDigest?
     /// The digests that the standby's members should have; expired files can make them differ.
     private var targetDigests: [ReplicaDigest] = []
+    /// The number of damaged files that the standby is known to have.
     private var targetDamage: UInt32 = 0
     private(set) var remainder = Remainder()
 
@@ -29,17 +34,22 @@ struct VolumeProgress: Sendable {
         targetDigests = targets.map { $0.digest.adding(pass.delta) }
     }
 
-    /// Returns the source to read from, which is the last one unless another may lack its damage.
+    /// Returns the replica to read from.
+    ///
+    /// That is the cursor's replica, unless it has damaged files which another one may have intact.
     func source(among all: [SiteReplica]) -> SiteReplica {
         all.first { $0.entry.openID == cursor?.openID && remainder.damaged == 0 } ?? all[0]
     }
 
+    /// Returns whether the standby's members have the expected digests, and no new damage.
     func predicts(_ targets: [SiteReplica]) -> Bool {
         targets.allSatisfy { targetDigests.contains($0.digest) }
             && targets[0].entry.damagedFiles <= targetDamage
     }
 
-    /// Takes note of a round's entries, which must have been read after the last pass.
+    /// Returns what the volume needs, and advances the cursor if that is nothing.
+    ///
+    /// The replicas' entries must have been read after the last pass.
     mutating func need(_ source: SiteReplica, _ targets: [SiteReplica]) -> Need {
         let end = SourceCursor(endOf: source)
         if targets.allSatisfy({ $0.digest == source.digest }), targets[0].entry.damagedFiles == 0 {
@@ -51,6 +61,9 @@ struct VolumeProgress: Sendable {
             if source.digest != sourceDigest {
                 guard cursor.isValid(for: source) else { return .comparison }
                 guard cursor == end else { return .changes(cursor) }
+                // The pass has reached the end of the source. The digests may then differ only by a
+                // known remainder, and the source's digest must not have changed without a new
+                // record.
                 guard sourceDigest == nil, !remainder.isEmpty || targets[0].digest == source.digest
                 else { return .comparison }
             }

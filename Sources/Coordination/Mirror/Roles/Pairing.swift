@@ -1,16 +1,19 @@
 import Model
 import ReplicaControl
 
-/// What the roles of two sites require; the numbers are indexes into the list of both.
+/// What the roles of two sites require to be done next; each `Int` is a site's index in the list of
+/// both.
 enum Pairing {
     /// Nothing may be copied between these clusters.
     case unrelated(String)
-    /// A site has yet to learn of its partner's promotion.
+    /// A site has to make this change of role, to catch up with its partner's promotion.
     case step(Int, SiteRequest.Change)
+    /// The other site follows this one.
     case copying(from: Int)
     /// The sites need an operator.
     case waiting(String)
 
+    /// Decides from the overviews of both sites; `names` are their masters, for messages.
     init(_ sites: [SiteOverview], names: [String]) {
         let states = sites.map(\.state)
         guard states[0].isPartner(of: states[1]) else {
@@ -28,6 +31,7 @@ enum Pairing {
                 states[$0].generation < states[$1].generation
             })
         else {
+            // During a switchover, the standby still has to catch up with the fenced primary.
             let fenced = [0, 1].first {
                 states[$0].role == .fenced && states[1 - $0].role == .standby
                     && states[$0].generation > states[1 - $0].generation

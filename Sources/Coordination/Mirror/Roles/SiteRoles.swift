@@ -3,7 +3,8 @@ package import ReplicaControl
 
 /// The changes of role that an operator makes on one site.
 ///
-/// Each reads the roles first and continues from there, so an interrupted one can be repeated.
+/// Each operation reads the roles first and continues from there, so an interrupted one can be
+/// repeated.
 package struct SiteRoles: Sendable {
     /// How long a command waits for an election, or for servers to learn a role.
     static let patience = Duration.seconds(15)
@@ -16,12 +17,14 @@ package struct SiteRoles: Sendable {
         self.environment = environment
     }
 
-    /// Makes the site the standby of `peer`, and returns its overview from before and its `-maxLag`.
+    /// Makes the site the standby of `peer`, and returns its earlier overview and the `-maxLag` in
+    /// effect.
     ///
-    /// Without `maxLag`, a standby keeps the one that it has.
+    /// Without `maxLag`, a site that is already a standby keeps its limit.
     package func follow(
         _ peer: any SiteAccess, maxLag: UInt64?, isSeeded: Bool, isDryRun: Bool = false
     ) async throws(StepError) -> (before: SiteOverview, maxLag: UInt64) {
+        // This first call has no retries, so that a wrong address fails at once.
         _ = try await [site.describe(), peer.describe()]
         return try await environment.retrying(for: Self.patience) { () throws(StepError) in
             let own = try await site.describe(after: ChangeCursor(), reporting: nil)
@@ -46,6 +49,8 @@ package struct SiteRoles: Sendable {
         }
     }
 
+    /// Returns the changes that make two sites a new mirror, the standby's first, or throws if
+    /// either is unfit.
     private func joins(
         _ own: SiteOverview, _ other: SiteOverview, _ peer: any SiteAccess, maxLag: UInt64,
         isSeeded: Bool
@@ -91,11 +96,13 @@ package struct SiteRoles: Sendable {
         let view = SiteView(site, environment)
         let before = await view.readLargestKey()
         try await reach(.primary) { .promote($0.nextGeneration(), isPlanned: false) }
-        // Copies may have arrived until the servers learned of the promotion.
+        // The key is read again, because copies may have arrived until the servers learned of the
+        // promotion.
         guard let before, let state = try? await site.describe().state, state.role == .primary,
             let after = await view.readLargestKey(below: state.firstKey)
         else { return }
-        // Without the key, `resolve` only saves more files instead of copying them.
+        // A failure is harmless: without the key, `resolve` saves more files instead of copying
+        // them.
         try? await site.change(SiteRequest(largestKey: max(before, after), of: state))
     }
 
@@ -128,6 +135,8 @@ package struct SiteRoles: Sendable {
             .sorted()
     }
 
+    /// Requests a change unless the site already has the role, and waits for its servers to obey
+    /// it.
     private func reach(_ role: SiteState.Role, by change: (SiteState) -> SiteRequest.Change)
         async throws(StepError)
     {
@@ -159,13 +168,14 @@ package struct SiteRoles: Sendable {
 }
 
 extension SiteRequest {
-    /// Creates a request that only sets the ``SiteNote/largestKey`` of a primary.
+    /// Creates a request that only sets the ``SiteNote/largestKey`` of a primary, by repeating its
+    /// promotion.
     init(largestKey key: NeedleKey, of state: SiteState) {
         self.init(.promote(state.generation, isPlanned: false), expecting: state)
         largestKey = key
     }
 
-    /// Creates a request to the site of `own`, which also tells it the latest about its partner.
+    /// Creates a request to the site of `own`, which also tells it its partner's ids and profile.
     init(_ change: Change, of own: SiteOverview, partner other: SiteOverview) {
         self.init(change, expecting: own.state, partnerIDs: other.ids)
         partner = other.profile

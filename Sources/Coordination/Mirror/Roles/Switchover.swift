@@ -3,15 +3,18 @@ package import ReplicaControl
 
 /// The planned promotion of a site, which loses no change.
 ///
-/// The partner always accepts the new generation first. So wherever the command is interrupted,
-/// there is at most one primary, and either site can be promoted next.
+/// The partner always accepts the new generation first, which fences it. So wherever the command is
+/// interrupted, there is at most one primary, and either site can be promoted next.
 package struct Switchover: Sendable {
+    /// What has to happen next, given the roles of both sites.
     private enum Step {
         case done
         case wait(String)
+        /// The site with this index has to be sent the request.
         case request(Int, SiteRequest)
     }
 
+    /// The site to promote at index 0, and the current primary at index 1.
     private let sites: [any SiteAccess]
     private let timeout: Duration
     private let environment: any MirrorEnvironment
@@ -30,7 +33,10 @@ package struct Switchover: Sendable {
         if case .done = try await step(toward: 0, mayFence: true) { true } else { false }
     }
 
-    /// Promotes the site; after the timeout, or once `isStopped`, it restores the partner instead.
+    /// Promotes the site.
+    ///
+    /// After the timeout, or once `isStopped` returns `true`, it makes the partner the primary
+    /// again and throws.
     package func run(isStopped: @Sendable () -> Bool = { false }) async throws(StepError) {
         _ = try await check()
         var primary = 0
@@ -56,6 +62,7 @@ package struct Switchover: Sendable {
         await SiteRoles(sites[0], environment).awaitServers()
     }
 
+    /// Takes steps until the site with the index `target` is the primary, or throws after `time`.
     private func advance(
         toward target: Int, mayFence: Bool, for time: Duration, _ isStopped: () -> Bool
     ) async throws(StepError) {
@@ -80,6 +87,9 @@ package struct Switchover: Sendable {
         throw StepError(.failed, reason)
     }
 
+    /// Reads both sites, and returns the next step toward making `target` the primary.
+    ///
+    /// Unless `mayFence`, a primary that is found on the other site stays, which counts as done.
     private func step(toward target: Int, mayFence: Bool) async throws(StepError) -> Step {
         let results = await sites.inParallel { site throws(StepError) in try await site.describe() }
         let all = [try results[0].get(), try results[1].get()]
@@ -96,6 +106,8 @@ package struct Switchover: Sendable {
         case .waiting, .copying: break
         }
         let generation = other.state.generation
+        // The other site has accepted the promotion once it is in a later generation that `target`
+        // owns.
         let isAccepted = generation > own.state.generation && generation % 2 == own.state.side
         switch (own.state.role, other.state.role) {
         case (.primary, _): return .done
@@ -116,7 +128,7 @@ package struct Switchover: Sendable {
             1 - target, .yield(own.state.nextGeneration(after: generation), isPlanned: true))
     }
 
-    /// Refuses to stop the primary for a switchover that cannot finish.
+    /// Throws if the standby cannot catch up in time, so that the primary is not fenced in vain.
     private func checkReadiness(_ status: MirrorStatus) throws(StepError) {
         guard status.findings.disputedFiles + status.findings.damagedFiles == 0 else {
             throw StepError(

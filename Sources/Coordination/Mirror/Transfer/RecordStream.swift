@@ -6,7 +6,7 @@ import ReplicaControl
 /// The stream passes the pieces on as they are. The server that stores them assembles and verifies
 /// the records, with `RecordFetcher`.
 struct RecordStream: Sendable {
-    /// Takes whole records, or one piece and its offset in a larger record.
+    /// A closure that takes either whole records, or one piece of a larger record with its offset.
     typealias Sink = ([PeerReadReply.Piece], _ offset: UInt64) async throws(StepError) -> Void
 
     /// How long a record that has partly arrived waits for the link.
@@ -23,13 +23,15 @@ struct RecordStream: Sendable {
         bytesPerFile = source.bytesPerFile
     }
 
-    /// Delivers the records, and returns how many stayed unfinished because they were replaced.
+    /// Passes the records of `keys` to `sink`, and returns how many large ones were replaced before
+    /// they were complete.
     func deliver(_ keys: [NeedleKey], to sink: Sink) async throws(StepError) -> Int {
         var rest = keys[...]
         var size = Int(min(bytesPerFile, UInt64(PeerRead.byteLimit)))
         var replaced = 0
         while !rest.isEmpty {
-            // Keys whose records do not fit into the reply would cross the link again.
+            // The request has about as many keys as fit into one reply, because the others would
+            // have to be sent again.
             let asked = Array(
                 rest.prefix(min(PeerRead.keyLimit, 8 + PeerRead.byteLimit / max(1, size))))
             var unfinished: PeerReadReply.Piece?
@@ -53,13 +55,16 @@ struct RecordStream: Sendable {
         return replaced
     }
 
+    /// Delivers the remaining pieces of a large record; returns `false` if it was replaced
+    /// meanwhile.
     private func finish(_ first: PeerReadReply.Piece, _ sink: Sink) async throws(StepError) -> Bool
     {
         var offset = UInt64(first.bytes.count)
         var isSame = true
         func next() async throws(StepError) -> Int {
             let piece = try await source.read(.records([first.key], offset: offset)).pieces.first
-            // The receiver notices by the checksum if another record has the same length.
+            // Another length shows that the record was replaced. If the length is the same, the
+            // receiver notices by the checksum.
             guard let piece, !piece.bytes.isEmpty, piece.length == first.length else {
                 isSame = false
                 return 0

@@ -3,6 +3,7 @@ import Model
 // The leader's next step for each kind of Raft membership request. Before recording an address, the
 // leader probes it: it connects to find out which node is there.
 extension JoinCoordinator {
+    /// Advances one request as far as it can go now, and returns what it needs next.
     mutating func step(
         _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
@@ -14,6 +15,7 @@ extension JoinCoordinator {
         }
     }
 
+    /// Adds a node as a learner, once a probe has confirmed that it is at the address.
     private mutating func stepJoin(
         _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
@@ -113,6 +115,7 @@ extension JoinCoordinator {
         }
     }
 
+    /// Records a member's new address, unless a copy of that member still runs at the old one.
     private mutating func stepReaddress(
         _ job: inout JoinTask, _ version: UInt64, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
@@ -158,6 +161,7 @@ extension JoinCoordinator {
         return .change(.readdress(id: job.node, address: job.address, version: version))
     }
 
+    /// Removes a member if the others keep a quorum; a leader first tries to hand over.
     private mutating func stepRemove(
         _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {
@@ -190,6 +194,7 @@ extension JoinCoordinator {
         return .change(.remove(job.node))
     }
 
+    /// Transfers the leadership to the requested voter, or to any if the task's node is 0.
     private mutating func stepTransfer(
         _ job: inout JoinTask, _ status: RaftStatus, _ now: Milliseconds
     ) -> Step {

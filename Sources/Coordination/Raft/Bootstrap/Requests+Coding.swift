@@ -1,5 +1,6 @@
 import Model
 
+/// The version of the wire encoding, which is the first byte of every message in this file.
 private let version: UInt8 = 1
 
 extension JoinRequest {
@@ -188,6 +189,7 @@ extension RaftEncoder {
         put(reason)
     }
 
+    /// Writes what the leader knows about a member; each optional is a flag followed by a value.
     fileprivate mutating func put(_ member: AdminMember) {
         put(member.isLeader)
         put(member.match != nil)
@@ -198,6 +200,7 @@ extension RaftEncoder {
 }
 
 extension RaftDecoder {
+    /// Reads what the leader knows about a member, as `RaftEncoder.put(_:)` has written it.
     fileprivate mutating func adminMember(
         _ member: Member
     ) throws(RaftCodingError) -> AdminMember {

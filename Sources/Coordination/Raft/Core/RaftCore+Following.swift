@@ -1,5 +1,8 @@
 // The follower's side of log replication: appends, heartbeats and snapshots from the leader.
 extension RaftCore {
+    /// Handles entries from the leader.
+    ///
+    /// They are rejected, with a hint where to resume, unless this log has the entry before them.
     mutating func append(
         from leader: NodeID, previousIndex: LogIndex, previousTerm: Term, commit: LogIndex,
         entries: [Entry]
@@ -69,6 +72,8 @@ extension RaftCore {
         }
     }
 
+    /// Removes the entry that conflicts with `entry`, and all later ones; throws if it is
+    /// committed.
     private mutating func truncate(from entry: Entry, leader: NodeID) throws(RaftCodingError) {
         guard entry.index > commit else {
             throw .invalid(
@@ -80,6 +85,7 @@ extension RaftCore {
         persistence.truncated(from: entry.index)
     }
 
+    /// Appends an entry, and records the membership that it sets, if any.
     private mutating func take(_ entry: Entry) throws(RaftCodingError) {
         let record = try history.record(for: entry)
         log.append(entry)
@@ -88,12 +94,16 @@ extension RaftCore {
         if record.membership[id] != nil { removedAt = nil }
     }
 
+    /// Handles a heartbeat, which advances the commit index as far as this log is known to match
+    /// the leader's.
     mutating func heartbeat(from leader: NodeID, commit: LogIndex, sequence: UInt64) {
         setCommit(min(commit, leaderMatch, log.lastIndex))
         heardRound = max(heardRound, sequence)
         reply(.heartbeatReply(sequence: sequence), to: leader)
     }
 
+    /// Handles a snapshot from the leader, which replaces the log unless the log already has its
+    /// last entry.
     mutating func install(_ snapshot: Snapshot, from leader: NodeID) throws(RaftCodingError) {
         if let identity = history.latest.identity, identity.cluster != snapshot.identity.cluster {
             throw .invalid(
@@ -138,6 +148,7 @@ extension RaftCore {
         acknowledge(snapshot.index, to: leader)
     }
 
+    /// Raises the commit index; a lower index is ignored.
     mutating func setCommit(_ index: LogIndex) {
         guard index > commit else { return }
         let old = commit

@@ -1,3 +1,4 @@
+/// How the core hands its pending work to its driver: what to persist, send, apply and compact.
 extension RaftCore {
     /// The status fields whose change sets ``Ready/isStatusChanged``.
     struct ReportedStatus: Sendable, Hashable {
@@ -32,6 +33,8 @@ extension RaftCore {
             applying = max(applying, snapshot.index)
             appliedIndex = max(appliedIndex, snapshot.index)
         }
+        // Entries are applied once they are both committed and durable here, in batches of limited
+        // size.
         let end = min(commit, persistence.durableIndex)
         catchUp.reached(end, now: now)
         if applying < end, applying >= log.baseIndex {
@@ -52,6 +55,9 @@ extension RaftCore {
     }
 
     /// Returns the index up to which the log should be compacted, or `nil` if no compaction is due.
+    ///
+    /// The log keeps its last `keptEntries`. It is compacted every `compactionInterval` entries, or
+    /// at once when it has grown to twice `keptBytes`.
     private mutating func compaction() -> LogIndex? {
         let kept = LogIndex(max(settings.keptEntries, 0))
         var target = appliedIndex - min(appliedIndex, kept)

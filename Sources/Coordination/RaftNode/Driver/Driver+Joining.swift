@@ -5,7 +5,9 @@ import Raft
 enum JoinClient: Sendable {
     /// A master that asks to join, identified by its connection number.
     case join(UInt64)
+    /// A member that reports its new address, identified by its connection number.
     case readdress(UInt64)
+    /// An operator's request, with the closure that takes its response.
     case admin(AdminRequest, mayForward: Bool, @Sendable (AdminResponse) -> Void)
 }
 
@@ -14,6 +16,7 @@ extension Driver {
     static var clientLimit: Int { 256 }
     /// The timeout of a probe, a short connection that inquires which node is at an address.
     var inquiryTimeout: Duration { .milliseconds(max(1000, 3 * timing.network)) }
+    /// How long to wait for the response to a request that is sent to another master.
     var forwardTimeout: Duration { .milliseconds(10_000 + timing.extraWait) }
 
     /// Registers a client and returns the id for its request.
@@ -61,6 +64,7 @@ extension Driver {
         return !actions.isEmpty
     }
 
+    /// Asks which node is at `address`, and tells `JoinCoordinator` the result.
     private func probe(_ address: String) {
         OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), on: loop,
@@ -78,6 +82,7 @@ extension Driver {
         }
     }
 
+    /// Proposes a membership change, and tells `JoinCoordinator` if it is refused.
     private func change(_ change: MembershipChange, _ time: Milliseconds) {
         do throws(ProposalRefusal) {
             guard stopped == nil, try core?.change(change, now: time) != nil else {
@@ -98,6 +103,8 @@ extension Driver {
         }
     }
 
+    /// Responds to an admin request; instead of a redirect, it forwards the request to the leader
+    /// if that is allowed.
     private func respond(_ id: UInt64, _ response: AdminResponse) {
         guard
             case .admin(let request, let mayForward, let reply) = joinClients.removeValue(
@@ -107,6 +114,8 @@ extension Driver {
             return reply(response)
         }
         let address = route(to: leader) ?? told
+        // The first byte says that the request has been forwarded, so that it is not forwarded
+        // again.
         let forwarded = Frame(kind: .adminRequest, payload: [1] + request.encoded)
         OneShotRequest.ask(
             address, as: hello(to: nil, dialedAs: address), forwarded, on: loop,

@@ -76,6 +76,7 @@ extension Driver {
     /// The maximum number of open connections.
     static var connectionLimit: Int { 256 }
 
+    /// Handles a peer's handshake, from which this node also learns that the peer has restarted.
     private func heard(
         _ hello: Hello, isProbe: Bool, on connection: PeerConnection, _ time: Milliseconds
     ) {
@@ -108,6 +109,7 @@ extension Driver {
         if status?.leader == hello.node { leaderBoot = (hello.node, hello.boot) }
     }
 
+    /// Passes a Raft message to the core, if it comes from the connection's peer in this cluster.
     private func take(_ message: Message, from connection: PeerConnection, _ time: Milliseconds) {
         guard core != nil, stopped == nil, let hello = transport.hello(of: connection),
             let identity = bootstrap?.identity, hello.identity == identity,
@@ -120,6 +122,7 @@ extension Driver {
         }
     }
 
+    /// Tells `Bootstrap` that `address` could not be reached.
     func unreachable(_ address: String, _ reason: String) {
         bootstrap?.unreachable(address, reason: reason, now: now)
     }
@@ -157,6 +160,7 @@ extension Driver {
 
     // MARK: Requests
 
+    /// Handles a request to join, to change an address, or to administer the cluster.
     private func take(_ frame: Frame, from connection: PeerConnection, _ time: Milliseconds) {
         let number = connection.number
         do throws(RaftCodingError) {

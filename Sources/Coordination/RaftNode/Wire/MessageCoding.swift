@@ -1,6 +1,8 @@
 import Model
 import Raft
 
+// The wire format of Raft's messages: a version, the sender, the receiver, the term, a tag and its fields.
+
 extension RaftEncoder {
     /// Writes the number of entries, followed by the entries.
     fileprivate mutating func put(_ entries: [Entry]) {
@@ -23,6 +25,7 @@ extension RaftEncoder {
 }
 
 extension RaftDecoder {
+    /// Reads log entries, which must follow the index `previous` without a gap.
     fileprivate mutating func entries(after previous: LogIndex) throws(RaftCodingError) -> [Entry] {
         let count: UInt32 = try integer()
         var entries: [Entry] = []
@@ -135,6 +138,7 @@ extension Message {
         self.init(from: from, to: to, term: term, body: body)
     }
 
+    /// Reads the fields of the message type that `tag` names.
     private static func body(
         _ tag: Tag, _ input: inout RaftDecoder
     ) throws(RaftCodingError) -> Body {

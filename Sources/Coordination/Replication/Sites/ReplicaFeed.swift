@@ -3,11 +3,14 @@ import Needles
 package import ReplicaControl
 import Synchronization
 
-/// Tells mirror processes which replicas of a server have changed, without looking at the others.
+/// Tells mirror processes which of a server's replicas have changed, at a cost that does not depend
+/// on the idle ones.
 package final class ReplicaFeed: Sendable {
     private struct State {
         var log: ChangeLog
+        /// The entries as last computed, against which a change is detected.
         var entries: [VolumeID: ReplicaEntry] = [:]
+        /// The volumes that were busy at the last call, whose entries must be computed again.
         var busy: Set<VolumeID> = []
     }
 
@@ -27,11 +30,14 @@ package final class ReplicaFeed: Sendable {
         state = Mutex(State(log: ChangeLog(id: host.environment.random())))
     }
 
+    /// Returns the server's role and, given a cursor, the replicas that have changed after it.
     package func changes(after cursor: ChangeCursor?) -> ServerChanges {
         var changes = ServerChanges()
-        // A fence covers only the digests that are read after it, and after the drain.
+        // The role is read first. A mirror may take a digest for final only if it was read after
+        // the fence, and after the changes that were admitted before it.
         changes.site = host.site.stored
-        // A server whose disks have all failed can store no role, but takes no change either.
+        // A server whose disks have all failed cannot store a role, but takes no changes either, so
+        // it reports the role that it obeys.
         if case let obeyed = host.site.obeyed, obeyed != changes.site,
             host.knownVolumes.allSatisfy({ host.environment.volume($0) == nil })
         {

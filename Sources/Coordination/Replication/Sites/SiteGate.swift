@@ -10,12 +10,13 @@ package final class SiteGate: Sendable {
     private struct State {
         var obeyed = SiteState()
         var stored = SiteState()
-        /// The replicas that were applying changes when the site was fenced.
+        /// The replicas that were applying changes when the site was fenced, and may not have
+        /// finished.
         var draining: [Replica] = []
     }
 
     private let state = Mutex(State())
-    /// Spares the changes of clients the lock.
+    /// Whether the role serves clients, which their changes can check without taking the lock.
     private let isOpen = Atomic(true)
 
     /// The newest role that the server has heard of.
@@ -24,15 +25,18 @@ package final class SiteGate: Sendable {
     /// The newest role that the server would obey after a restart.
     package var stored: SiteState { state.withLock { $0.stored } }
 
+    /// Records that a role has been written to disk.
     package func noteStored(_ site: SiteState) {
         state.withLock { if site.isNewer(than: $0.stored) { $0.stored = site } }
     }
 
     var admitsClients: Bool { isOpen.load(ordering: .sequentiallyConsistent) }
 
-    /// Returns why a client's change, or a copy for `generation`, is refused.
+    /// Returns why a client's change, or a copy for `generation`, is refused, or `nil` if it is
+    /// admitted.
     ///
-    /// An admission must ask under its replica's lock, so that a fence finds it among the drained.
+    /// The caller must hold its replica's lock while it admits a change, so that a fence either
+    /// refuses the change or finds the replica draining.
     package func refusal(generation: UInt64? = nil) -> String? {
         generation == nil && admitsClients ? nil : obeyed.refusal(generation: generation)
     }
@@ -48,7 +52,8 @@ package final class SiteGate: Sendable {
 
     /// Returns the volumes that may still finish a change which was admitted before the fence.
     func drainingVolumes() -> [VolumeID] {
-        // Admissions take this lock under that of their replica.
+        // The replicas are asked outside the gate's lock, because an admission takes that lock
+        // while it holds its replica's.
         let idle = Set(
             state.withLock { $0.draining }.filter { !$0.isChanging }.map(ObjectIdentifier.init))
         return state.withLock { state in

@@ -3,9 +3,10 @@ import Needles
 import Platform
 import Synchronization
 
-/// Reads a base from its parts in the object store.
+/// Reads a tiered volume's base from its parts in the object store.
 ///
-/// Parts have no checksums of their own. The replica verifies each record against its table.
+/// Parts have no checksums of their own, so the replica verifies each record against its table. The
+/// encoding's page size is the size of a part.
 struct ObjectBase: BaseSource {
     let encoding: Encoding
     let folder: ObjectFolder
@@ -37,7 +38,7 @@ struct ObjectBase: BaseSource {
         }
     }
 
-    /// Checks by a listing that every part is there with its size, and downloads nothing.
+    /// Checks by a listing that every part exists and has the right size; it downloads nothing.
     func verify(isCancelled: () -> Bool) throws(BaseError) {
         var lacking = Set(0..<encoding.partCount)
         var isArchived = false
@@ -65,11 +66,15 @@ struct ObjectBase: BaseSource {
         }
     }
 
+    /// Returns a source that also verifies the whole base; objects have a checksum instead of
+    /// parity.
     func checkingParity() -> any BaseSource { ReadBack(self) }
 }
 
-/// Compares what a scan reads with the checksum of the upload, which so needs no second download.
+/// A source that sums up the checksum of a base while a scan reads it, so that verifying an upload
+/// needs no second download.
 private final class ReadBack: BaseSource {
+    /// The most bytes that are read at once to fill a gap.
     private static let piece = 4 << 20
 
     private let base: ObjectBase
@@ -98,7 +103,7 @@ private final class ReadBack: BaseSource {
         }
     }
 
-    /// Reads what the scan has skipped.
+    /// Extends the checksum up to `end`, by reading the bytes that the scan has skipped.
     private func advance(to end: UInt64, isCancelled: () -> Bool) throws(BaseError) {
         while case let start = sum.withLock({ $0.length }), start < end {
             if isCancelled() { throw .unreachable("reading the objects back was stopped") }

@@ -4,12 +4,15 @@ import Platform
 import ReplicaControl
 import Synchronization
 
-/// Uploads data files to the object store, as plain parts.
+/// Uploads a replica's data file to the object store, cut into parts that are ordinary objects.
 package final class ObjectWriter: Sendable {
     private let partBytes: UInt32
     /// The number of parts that are in memory and under way at a time.
     private let lanes: Int
-    /// The uploads that this process has begun; a request from before a restart names another open id.
+    /// The encodings whose upload this process has begun.
+    ///
+    /// They need not be stored: a request from before a restart names an old open id, and is
+    /// refused for that.
     private let begun = Mutex<Set<EncodingID>>([])
 
     package init(partBytes: UInt32 = 16 << 20, lanes: Int = 4) {
@@ -41,7 +44,7 @@ package final class ObjectWriter: Sendable {
         return encoding
     }
 
-    /// Returns the checksum of all parts.
+    /// Uploads all parts, and returns the checksum of their bytes.
     private func send(
         _ snapshot: DataSnapshot, as encoding: Encoding, into folder: ObjectFolder,
         of store: any ObjectStore, _ progress: ShardProgress
@@ -54,7 +57,8 @@ package final class ObjectWriter: Sendable {
             for call in calls { _ = try? call.wait() }
         }
         for part in 0..<encoding.partCount {
-            // The first part tests the bucket, and the last one shows that the folder is complete.
+            // The first part is sent alone to test the bucket. So is the last, whose presence then
+            // shows that the folder is complete.
             let isAlone = lanes == 1 || part == 0 || part == encoding.partCount - 1
             while calls.count >= (isAlone ? 1 : lanes) { try calls.removeFirst().wait().get() }
             let key = folder.key(ofPart: part)
@@ -83,7 +87,8 @@ package final class ObjectWriter: Sendable {
         return checksum
     }
 
-    /// Catches archive classes and write-only keys before the rest is paid for.
+    /// Reads from the first part, to notice an archive class or a write-only key before the rest is
+    /// uploaded.
     private func probe(_ key: String, in store: any ObjectStore) throws(StepError) {
         var bytes = [UInt8](repeating: 0, count: 8)
         do {

@@ -10,10 +10,12 @@ package struct AdminChanges: Sendable {
 
     package init(logger: Logger) { self.logger = logger }
 
+    /// Registers a unary method as a change.
     package mutating func add<Request>(_ method: UnaryMethod<Request, some WireMessage>) {
         fields[method.path] = { AdminChanges.fields(of: try? Request(serializedBytes: $0)) }
     }
 
+    /// Registers a method with a streamed response as a change.
     package mutating func add<Request>(_ method: ServerStreamingMethod<Request, some WireMessage>) {
         fields[method.path] = { AdminChanges.fields(of: try? Request(serializedBytes: $0)) }
     }

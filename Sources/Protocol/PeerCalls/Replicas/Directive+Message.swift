@@ -2,7 +2,9 @@ import Model
 package import ReplicaControl
 package import WireMessages
 
+/// Converts a directive to and from its gRPC message, in which all actions share one set of fields.
 extension Directive {
+    /// The numbers of the actions on the wire, which must not change.
     private enum Code: UInt32 {
         case fence = 1
         case activate, standBy, reconcile, prepare, heal, compare, remove, audit, rebase
@@ -74,6 +76,7 @@ extension Directive {
         case .fence(let resetsChanges):
             code = .fence
             message.resetsChanges = resetsChanges
+        // This action is sent as a fence with a flag, and has no code of its own.
         case .storeEpoch:
             code = .fence
             message.storesEpoch = true

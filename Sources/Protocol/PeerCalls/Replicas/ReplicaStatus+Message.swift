@@ -2,6 +2,8 @@ package import Model
 package import ReplicaControl
 package import WireMessages
 
+// Converts the state of replicas, and requests to change them, to and from their gRPC messages.
+
 extension ReplicaStatus {
     /// Decodes a status, reading a `ReplicaPhase` that this release does not know as `inactive`.
     package init(_ message: VolumeServerPb_ReplicaStatus) {
@@ -69,7 +71,9 @@ extension ReplicaStatus {
 }
 
 extension MasterPb_Heartbeat {
-    /// The sender's level, of which each release reads the flags that it knows.
+    /// The sender's protocol level.
+    ///
+    /// It is also sent as two flags, which are all that earlier releases read.
     package var level: ProtocolLevel {
         get {
             guard takesDirectives else { return .basic }

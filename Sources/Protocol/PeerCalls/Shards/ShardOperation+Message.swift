@@ -2,7 +2,10 @@ import Model
 package import ReplicaControl
 package import WireMessages
 
+/// Converts a shard operation to and from its gRPC message, in which all operations share one set
+/// of fields.
 extension ShardOperation {
+    /// The numbers of the operations on the wire, which must not change.
     private enum Code: UInt32 {
         case write = 1
         case verify, remove, extract, freeze, locate, findObjects
@@ -53,6 +56,7 @@ extension ShardOperation {
 
     package var message: VolumeServerPb_ShardOperation {
         var message = VolumeServerPb_ShardOperation()
+        // An operation on a whole encoding names it by its shard 0.
         func name(_ volume: VolumeName, _ encoding: EncodingID) {
             message.id = ShardID(volume: volume.id, encoding: encoding, number: 0).message
             message.collection = volume.collection

@@ -2,6 +2,8 @@ package import Model
 package import ReplicaControl
 package import WireMessages
 
+// Converts the ids, states and locations of shards to and from their gRPC messages.
+
 extension ShardID {
     /// Decodes an id; fails if no encoding can have a shard of that number.
     package init?(_ message: VolumeServerPb_ShardID) {

@@ -3,6 +3,8 @@ import RPC
 package import ReplicaControl
 package import WireMessages
 
+// Converts the values in `ReplicaControl/Arrivals` to and from their gRPC messages, and makes the calls.
+
 extension MasterPb_ArrivingVolume {
     fileprivate init(_ volume: ArrivingVolume) {
         self.init()
@@ -17,7 +19,8 @@ extension MasterPb_ArrivingVolume {
         isStalled = volume.isStalled
     }
 
-    /// The bounds keep a false size from causing an overflow on the leader.
+    /// The volume, with its numbers capped so that a false size cannot cause an overflow on the
+    /// leader.
     package var decoded: ArrivingVolume {
         var volume = ArrivingVolume(
             id: volumeID, collection: collection, bytes: min(bytes, 1 << 46),
@@ -106,7 +109,7 @@ extension PeerChannels {
         }
     }
 
-    /// Asks a master which volumes may begin; one of an earlier release admits them all.
+    /// Asks a master which volumes may begin; a master of an earlier release admits them all.
     package func admit(_ request: ArrivalRequest, at master: PeerAddress) async throws(StepError)
         -> ArrivalReply
     {
@@ -124,7 +127,7 @@ extension PeerChannels {
         return admission
     }
 
-    /// Returns `nil` if the master does not have the method.
+    /// Makes a call, and returns `nil` if the master's release does not have the method.
     private func askIfKnown<Request, Response>(
         _ master: PeerAddress, _ method: UnaryMethod<Request, Response>, _ request: Request
     ) async throws(StepError) -> Response? {

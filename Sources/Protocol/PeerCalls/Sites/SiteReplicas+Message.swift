@@ -2,6 +2,8 @@ import Model
 package import ReplicaControl
 package import WireMessages
 
+// Converts the mirror's calls to volume servers to and from their gRPC messages.
+
 extension Duration {
     /// The whole microseconds, as messages carry them.
     var micros: Int64 {
@@ -10,7 +12,9 @@ extension Duration {
 }
 
 extension StepError {
-    /// Returns a decoded field, or throws, because a guess could destroy a file.
+    /// Returns a decoded field, or throws if this release does not know its value.
+    ///
+    /// A default would be a guess, which could destroy a file.
     static func known<Value>(_ value: Value?, _ field: String) throws(StepError) -> Value {
         guard let value else {
             throw StepError(
@@ -27,6 +31,7 @@ extension VolumeServerPb_ChangeCursor {
         sequence = cursor.sequence
     }
 
+    /// Encodes everything of a page but its entries, which the enclosing message carries.
     init<Entry>(_ page: ChangePage<Entry>) {
         self.init(page.cursor)
         removed = page.removed
@@ -35,6 +40,7 @@ extension VolumeServerPb_ChangeCursor {
 
     package var decoded: ChangeCursor { ChangeCursor(log: log, sequence: sequence) }
 
+    /// Decodes a page, given the entries of the enclosing message.
     func page<Entry>(of entries: [Entry]) -> ChangePage<Entry> {
         var page = ChangePage<Entry>()
         page.cursor = decoded

@@ -59,7 +59,9 @@ extension MasterPb_SiteProfile {
 }
 
 extension SiteNote {
-    /// Reads a stored note; one that cannot be read is empty, and the mirror process renews it.
+    /// Reads a stored note.
+    ///
+    /// A note that cannot be decoded counts as empty, and the mirror process writes it again.
     package init(stored bytes: [UInt8]) {
         self.init()
         guard let message = try? MasterPb_SiteNote(serializedBytes: bytes) else { return }

@@ -57,7 +57,10 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// Computes the protection from the number of pieces in each group of a unit.
+    /// Computes the protection of data that consists of pieces, which are replicas or shards.
+    ///
+    /// Reads need `needed` pieces, and changes need `quorum`, or the same if that is `nil`. `sizes`
+    /// returns how many pieces each server, host, rack or data center holds.
     package init(needed: Int, quorum: Int?, _ sizes: (FailureUnit) -> [Int]) {
         func losses(keeping count: Int) -> Losses {
             Losses { unit in
@@ -70,12 +73,13 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         changes = quorum.map(losses) ?? reads
     }
 
-    /// Creates the protection of data that needs both parts.
+    /// Creates the protection of data that needs two parts, such as shards and their thin replicas.
     package init(weakerOf one: Protection, _ other: Protection) {
         reads = Losses { min(one.reads[$0], other.reads[$0]) }
         changes = Losses { min(one.changes[$0], other.changes[$0]) }
     }
 
+    /// Returns the sizes of the groups if `total` pieces are spread evenly over `count` groups.
     private static func shares(of total: Int, over count: Int) -> [Int] {
         (0..<min(count, total)).map { (total + count - 1 - $0) / count }
     }
@@ -102,7 +106,7 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// The units of which a single loss stops changes, but not reads.
+    /// The units of which the loss of a single one stops changes, but not reads.
     package var readOnlyLosses: [FailureUnit] {
         FailureUnit.allCases.filter { reads[$0] > 0 && changes[$0] == 0 }
     }
@@ -125,7 +129,8 @@ package struct Protection: Sendable, Hashable, CustomStringConvertible {
         return text
     }
 
-    /// Says which of several losses changes survive, where ``description`` would promise too much.
+    /// A remark for the case that changes survive some losses, but fewer than ``description`` names
+    /// for reads.
     package var limitOfChanges: String? {
         let units = FailureUnit.allCases.filter {
             changes[$0] > 0 && changes[$0] < reads[$0]

@@ -25,7 +25,7 @@ package struct CopyRequest: Sendable {
 
     package var volume: VolumeID
     package var openID: OpenID
-    /// The generation in which every member must be.
+    /// The generation of the mirror in which every member must be; see ``SiteState/generation``.
     package var generation: UInt64
     /// A random id that the pieces of one record share.
     package var transfer: UInt64 = 0

@@ -19,6 +19,7 @@ package struct MirrorFindings: Sendable, Hashable {
     /// The maximum length of each list of volumes, and of the list of problems.
     package static let volumeLimit = 100, problemLimit = 8
 
+    /// The first of the volumes whose latest changes the standby lacks.
     package var pendingVolumes: [VolumeID] = []
     /// The number of all pending volumes, listed or not.
     package var pendingCount: UInt64 = 0
@@ -28,11 +29,14 @@ package struct MirrorFindings: Sendable, Hashable {
     package var bytesPerSecond: UInt64 = 0
     /// The volumes that the primary has deleted, and the standby still keeps.
     package var deletedVolumes: [VolumeID] = []
-    /// The number of all such volumes, listed or not.
+    /// The number of all such deleted volumes, listed or not.
     package var deletedCount: UInt64 = 0
-    /// The collections of the listed ones.
+    /// The first collections to which the deleted volumes belong.
     package var deletedCollections: [String] = []
+    /// The volumes with files that the standby keeps, because the primary may have lost rather than
+    /// deleted them.
     package var disputedVolumes: [VolumeID] = []
+    /// The volumes with files that cannot be copied, because they are damaged on the primary.
     package var damagedVolumes: [VolumeID] = []
     package var disputedFiles: UInt64 = 0
     package var damagedFiles: UInt64 = 0
@@ -40,7 +44,8 @@ package struct MirrorFindings: Sendable, Hashable {
 
     package init() {}
 
-    /// The differences between the sites that do not raise the lag.
+    /// The differences between the sites that do not raise the lag: deleted volumes and damaged
+    /// files.
     package var beyondLag: MirrorFindings {
         get {
             var part = MirrorFindings()
@@ -74,19 +79,24 @@ package struct MirrorFindings: Sendable, Hashable {
 
 /// What a mirror process tells a leader in each round.
 package struct MirrorReport: Sendable {
-    /// How long a process keeps others from copying after its last report.
+    /// How long a process has the sole right to copy after its last report.
     package static let lease = Duration.seconds(10)
 
     /// A random id of the process.
     package var process: UInt64
-    /// The pair whose sites the process has just reached, for which it asks for the lease; or 0.
+    /// The ``SiteState/pair`` for which the process asks for the lease; 0 until it has reached both
+    /// sites.
     package var pair: UInt64 = 0
     /// The standby has every change that was acknowledged before this time.
     package var syncedAt: LeaderTime?
-    /// The generation in which the primary is fenced, once the standby has all its changes; or 0.
+    /// The generation in which the primary is fenced, once the standby has all its changes;
+    /// otherwise 0.
+    ///
+    /// A planned promotion waits for this.
     package var fence: UInt64 = 0
     /// Whether the standby lacks changes from before an earlier `syncedAt`, so that the lag is unknown.
     package var lacksOldFiles = false
+    /// The ids that the other site has used, which this site must not assign.
     package var partnerIDs = UsedIDs()
     /// The other site's profile, if this site remembers an outdated one.
     package var partner: SiteProfile?
@@ -100,12 +110,13 @@ package struct MirrorStatus: Sendable {
     package static let defaultMaxLagSeconds: UInt64 = 60
 
     package var state = SiteState()
-    /// The standby has every change that was acknowledged longer ago; `nil` until it has all volumes.
+    /// The standby has every change that is older than this; `nil` until it has all volumes.
     package var lag: Duration?
     package var maxLagSeconds: UInt64 = 0
     /// Whether the last promotion or fence was part of a switchover.
     package var isPlanned = false
-    /// The other site, as last seen; `nil` until a command or process of release 0.6 has told.
+    /// The other site, as last seen; `nil` until a command or mirror process of release 0.6 or
+    /// later reports it.
     package var partner: SiteProfile?
     package var findings = MirrorFindings()
 
@@ -123,7 +134,7 @@ package struct MirrorStatus: Sendable {
             : Quantity.time(Int64(lagSeconds.rounded(.up)))
     }
 
-    /// What follows from the lag for whatever relies on the standby, as the predicate of a sentence.
+    /// What the standby may lack because of the lag, worded to follow "the standby" in a message.
     package var shortfall: String {
         lag == nil
             ? "has an unfinished copy, so it may lack any file"

@@ -1,7 +1,8 @@
 package import Model
 
-/// A place in the data file of an open replica; a compaction begins another `file`.
+/// A place in the data file of an open replica.
 package struct DataPosition: Sendable, Hashable {
+    /// The number of the data file, which a compaction changes.
     package var file: UInt64
     package var offset: UInt64
 
@@ -27,13 +28,14 @@ package struct ReplicaEntry: Sendable, Hashable {
     /// The digest of the records before ``end``; `nil` until the replica has fingerprints.
     package var digest: ReplicaDigest?
     package var end = DataPosition()
-    /// The size of the records that a copy would take; 0 from release 0.5.
+    /// The size of the records that a copy would transfer; servers of release 0.5 report 0.
     package var liveBytes: UInt64 = 0
-    /// The number of files, which is known even without a ``digest``; 0 from release 0.5.
+    /// The number of files, which is known even without a ``digest``; servers of release 0.5 report
+    /// 0.
     package var liveFiles: UInt64 = 0
-    /// The Unix second of the last upload; `nil` from release 0.5.
+    /// The Unix second of the last upload; servers of release 0.5 do not report it.
     package var lastWrite: UInt64?
-    /// No file of the replica has a larger key; `nil` from release 0.5.
+    /// An upper bound of the keys of the replica's files; servers of release 0.5 do not report it.
     package var maxKey: NeedleKey?
     package var isMarkedReadOnly = false
 
@@ -46,7 +48,7 @@ package struct ReplicaEntry: Sendable, Hashable {
 
 /// A volume server's answer to the mirror's question of what has changed.
 package struct ServerChanges: Sendable {
-    /// The newest state that the server obeys, and would obey after a restart.
+    /// The newest role that the server both obeys and has stored, so that a restart keeps it.
     package var site = SiteState()
     package var replicas = ChangePage<ReplicaEntry>()
 

@@ -1,6 +1,8 @@
 package import Model
 
-/// What the other site of a mirror remembers of a site, for the time when it cannot ask.
+/// The addresses and rules of a site, which the other site of a mirror remembers.
+///
+/// A takeover needs them when the site can no longer be asked.
 package struct SiteProfile: Sendable, Hashable {
     /// The maximum number of bytes in ``rules``.
     private static let ruleBytesLimit = 96 << 10
@@ -13,7 +15,7 @@ package struct SiteProfile: Sendable, Hashable {
     /// A number other than 0 that changes with the profile.
     package private(set) var digest: UInt64 = 1
 
-    /// Creates a profile, in which one line stands for all rules beyond the limit.
+    /// Creates a profile, in which one summary line replaces all rules beyond the size limit.
     package init(masters: [PeerAddress], rules all: [String]) {
         self.masters = Array(masters.prefix(Self.masterLimit))
         var bytes = 0
@@ -24,7 +26,7 @@ package struct SiteProfile: Sendable, Hashable {
                 return bytes <= Self.ruleBytesLimit
             })
         let rest = all.dropFirst(rules.count)
-        // A profile that has been cut already ends in such a line.
+        // A profile that was cut before ends in its short summary line, which must stay as it is.
         if rest.count == 1, let line = rest.first, line.utf8.count < 100 {
             rules.append(line)
         } else if !rest.isEmpty {
@@ -44,9 +46,13 @@ package struct SiteProfile: Sendable, Hashable {
     }
 }
 
-/// What a site's masters store about its mirror besides the role, and can do without.
+/// What a site's masters store about their mirror besides the role.
+///
+/// The note only helps operators and commands; the mirror stays correct without it.
 package struct SiteNote: Sendable, Hashable {
+    /// The ``SiteState/pair`` to which the note belongs.
     package var pair: UInt64 = 0
+    /// The other site, as last seen.
     package var partner: SiteProfile?
     /// The generation for which ``findings`` and ``largestKey`` hold.
     package var generation: UInt64 = 0

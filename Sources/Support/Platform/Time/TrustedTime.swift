@@ -1,6 +1,10 @@
-/// The time by which data may be destroyed, as ``ClockTrust`` has determined it.
+/// The time against which expiry is judged before data is destroyed, as ``ClockTrust`` has
+/// determined it.
 package struct TrustedTime: Sendable, Equatable {
-    /// A forward correction of the clock, before which stored times may be too early.
+    /// A forward correction of the clock.
+    ///
+    /// Times that were stored before it came from a slow clock, and may be too early by up to
+    /// `seconds`.
     package struct Correction: Sendable, Equatable {
         /// The Unix second that the clock showed after the correction.
         package var end: UInt64
@@ -22,14 +26,15 @@ package struct TrustedTime: Sendable, Equatable {
         self.corrections = corrections
     }
 
-    /// Returns the latest second at which something that is dated `stored` can have happened.
+    /// Returns the latest real time of an event that the clock has dated to the second `stored`.
     package func latest(_ stored: UInt64) -> UInt64 {
         corrections.reduce(stored) { $0 < $1.end ? min($0 + $1.seconds, $1.end) : $0 }
     }
 
     /// Returns whether a lifetime that was to end with `lastSecond` is certainly over.
     ///
-    /// Without its length, `lifetime`, every correction is assumed to have come after its start.
+    /// If its length `lifetime` is unknown, every correction is assumed to have come after its
+    /// start.
     package func isOver(lastSecond: UInt64, lifetime: UInt64?) -> Bool {
         guard let lifetime else {
             return seconds > corrections.reduce(lastSecond) { $0 + $1.seconds }

@@ -1,6 +1,6 @@
-/// Decides when a volume with a TTL ends; all times are Unix seconds.
+/// Decides when a volume with a TTL expires; all times are Unix seconds.
 ///
-/// Whatever deletes or forgets a volume asks with a ``TrustedTime``. Only a forecast, which
+/// Code that deletes or forgets a volume must ask with a ``TrustedTime``. Only a forecast, which
 /// destroys nothing, may use the wall clock.
 package struct VolumeExpiry: Sendable {
     /// The longest grace period between a volume's expiry and its deletion.
@@ -19,7 +19,7 @@ package struct VolumeExpiry: Sendable {
     /// Returns the first second in which the volume is expired.
     package func time(_ now: TrustedTime) -> UInt64 { now.latest(lastWrite) + ttl + 1 }
 
-    /// Returns when a grace period of a tenth of the TTL has passed too.
+    /// Returns when the volume may be deleted, which is after a grace period of a tenth of the TTL.
     package func deletionTime(_ now: TrustedTime) -> UInt64 {
         time(now) + min(ttl / 10, Self.longestGrace)
     }
