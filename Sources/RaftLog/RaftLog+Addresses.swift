@@ -61,9 +61,12 @@ extension RaftLog {
 }
 
 extension Contents {
+    /// Reads the record of the advertised address, or returns `nil` if none is stored.
     func advertise(
         _ txn: borrowing ReadTransaction, _ refuse: inout ErrorCarrier
     ) throws(LMDBError) -> AdvertiseRecord? {
+        // A version (8 bytes), a date (8), a source (1) and the address's length (2) precede the
+        // address.
         let length = 19...(19 + RaftLog.maxAddressBytes)
         guard let bytes = try fields(.advertise, count: length, txn, &refuse) else { return nil }
         return try refuse.passing { () throws(RaftLogError) in
@@ -103,15 +106,16 @@ extension Contents {
         return found
     }
 
+    /// Rewrites the table of hints with the newest of the given and the stored hints.
     func remember(
         _ hints: [RecordedHint], _ txn: borrowing WriteTransaction
     ) throws(LMDBError) {
         let known = try self.hints(txn.reading)
         var kept: [RecordedHint] = []
         for hint in (hints + known).sorted(by: { $0.date > $1.date }) {
-            let ofNode = kept.count { $0.node == hint.node }
-            guard ofNode < RaftLog.maxHintsPerNode,
-                ofNode > 0 || Set(kept.map(\.node)).count < RaftLog.maxHintedNodes,
+            let keptOfNode = kept.count { $0.node == hint.node }
+            guard keptOfNode < RaftLog.maxHintsPerNode,
+                keptOfNode > 0 || Set(kept.map(\.node)).count < RaftLog.maxHintedNodes,
                 !kept.contains(where: { $0.node == hint.node && $0.address == hint.address })
             else { continue }
             kept.append(hint)
@@ -125,6 +129,7 @@ extension Contents {
 }
 
 extension Schema {
+    /// Encodes a node's hints behind a checksum, which also covers the node's id.
     static func encode(_ hints: [RecordedHint], of node: NodeID) -> [UInt8] {
         var body = RaftEncoder()
         body.put(UInt8(hints.count))

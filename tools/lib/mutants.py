@@ -8,7 +8,7 @@ CORE, BOOTSTRAP, LOG = "Sources/Coordination/Raft/Core/", "Sources/Coordination/
 MUTANTS = {
     "either newer term or longer log wins a vote": (
         CORE + "EntryLog.swift",
-        "term > lastTerm || term == lastTerm && index >= lastIndex",
+        "term > lastTerm || (term == lastTerm && index >= lastIndex)",
         "term >= lastTerm || index >= lastIndex"),
     "an entry of an older term is counted": (
         CORE + "RaftCore+Leading.swift",
@@ -17,7 +17,7 @@ MUTANTS = {
         "figureEight"),
     "a master that is filled after a recovery acts on what was": (
         CORE + "RaftCore+Election.swift",
-        "removedAt == nil, history.latest.identity?.recoveryNumber ?? 0 >= recoveryNumber",
+        "removedAt == nil, (history.latest.identity?.recoveryNumber ?? 0) >= recoveryNumber",
         "removedAt == nil",
         "votesOfAnEarlierEpochAreOver"),
     "learners are counted": (
@@ -94,7 +94,7 @@ MUTANTS = {
         "matches.append(persistence.durableIndex)"),
     "a vote is forgotten with its term": (
         CORE + "RaftCore+Election.swift",
-        "let isFree = vote == message.from || vote == 0 && leader == nil\n        guard isFree, isTransfer",
+        "let isFree = vote == message.from || (vote == 0 && leader == nil)\n        guard isFree, isTransfer",
         "let isFree = vote == message.from || leader == nil\n        guard isFree, isTransfer"),
     "one voter's grant counts twice": (
         CORE + "RaftCore+Election.swift",

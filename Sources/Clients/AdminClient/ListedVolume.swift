@@ -67,7 +67,7 @@ package struct ListedVolume: Sendable {
     /// Whether the volume is in its last tenth; earlier releases go by the size limit alone.
     package var isNearlyFull: Bool { isNearlyFullToLeader ?? (info.size >= limit - limit / 20) }
     package var isUnderReplicated: Bool {
-        entry != nil || unconverted == nil && replicas.count < info.replication.copies
+        entry != nil || (unconverted == nil && replicas.count < info.replication.copies)
     }
     /// A message about missing replicas, or `nil` if none is missing.
     ///

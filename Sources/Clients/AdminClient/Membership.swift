@@ -43,7 +43,7 @@ extension AdminSession {
             if let number = volume.job { job = try await jobs([("id", "\(number)")]).first }
             let isShort = volume.absence != nil || volume.has(.misplaced)
             // Do not wait for a missing replica, which is replaced only after the repair delay.
-            guard isShort && volume.missing.isEmpty || job.map({ $0.kind == .placement }) == true
+            guard (isShort && volume.missing.isEmpty) || job.map({ $0.kind == .placement }) == true
             else {
                 return volume
             }

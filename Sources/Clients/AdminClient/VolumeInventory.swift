@@ -53,7 +53,7 @@ extension AdminSession {
         let access = if let known { known } else { try await catalogAccess() }
         if access == .available, isExhaustive { try await awaitWarmUp() }
         // Read the health report before and after listing, to notice servers that come or go.
-        let asksReport = access == .disabled || access == .absent && isExhaustive
+        let asksReport = access == .disabled || (access == .absent && isExhaustive)
         let earlier = asksReport ? try await clusterReport() : nil
         var inventory = try await connectedVolumes(collection: collection, ids)
         inventory.unserved = await unserved(
@@ -202,10 +202,10 @@ extension VolumeInventory {
         }
         // A caller that asked for specific ids can see for itself which are missing.
         if namesVolumes { undescribed = nil }
-        if reports.contains(where: { $0.volumesDiverged ?? 0 > 0 }) {
+        if reports.contains(where: { ($0.volumesDiverged ?? 0) > 0 }) {
             divergence = "the replicas of some volumes differ: \(advice)"
         }
-        hidesShards = reports.contains { $0.volumesEncoded ?? 0 > 0 || $0.volumesTiered != nil }
+        hidesShards = reports.contains { ($0.volumesEncoded ?? 0) > 0 || $0.volumesTiered != nil }
         guard unavailable != nil else { return }
         for (index, volume) in volumes.enumerated() where volume.isUnderReplicated {
             volumes[index].absence =

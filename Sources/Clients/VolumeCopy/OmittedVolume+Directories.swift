@@ -28,6 +28,8 @@ extension OmittedVolume {
         return distinct(found)
     }
 
+    /// Returns the omitted volume that a file is part of: one that exists only as shards, or in
+    /// SeaweedFS's tier.
     private static func classify(
         _ file: String, in directory: String, _ dataFiles: [VolumeName: String]
     ) -> OmittedVolume? {
@@ -40,7 +42,7 @@ extension OmittedVolume {
         if parsed.kind.shard != nil {
             // SeaweedFS can leave a data file with only its 8-byte superblock beside the shards.
             let length = try? dataFiles[name].map { try PosixDisk().open($0, .read).length() }
-            return length ?? 0 <= 8 ? OmittedVolume(unconverted: name) : nil
+            return (length ?? 0) <= 8 ? OmittedVolume(unconverted: name) : nil
         }
         guard parsed.kind == .settings, dataFiles[name] == nil else { return nil }
         return UnservedVolume.tiered(name, in: directory).map {

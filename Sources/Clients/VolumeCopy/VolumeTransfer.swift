@@ -118,7 +118,7 @@ package struct VolumeTransfer: Sendable {
             copied = end
             let next = try await self.status(after: first, copied: copied)
             let lag = next.datFileSize - copied
-            if lag <= allowedLag || mayLag && round == VolumeTransfer.rounds {
+            if lag <= allowedLag || (mayLag && round == VolumeTransfer.rounds) {
                 return Progress(length: copied, status: lag == 0 ? next : status)
             }
             status = next

@@ -39,7 +39,7 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
     var namesVolumes: Bool { volume != nil }
 
     private func includes(_ id: VolumeID) -> Bool {
-        id == volume ?? id || others?.contains(id) == true
+        volume == nil || id == volume || others?.contains(id) == true
     }
 
     package var isEverything: Bool { volume == nil && collection == nil }
@@ -50,7 +50,7 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
 
     /// Whether every volume of another scope is in this one.
     func covers(_ other: VolumeScope) -> Bool {
-        (!namesVolumes || other.namesVolumes && other.ids.allSatisfy(includes))
+        (!namesVolumes || (other.namesVolumes && other.ids.allSatisfy(includes)))
             && collection.map { other.collection?.isExactly($0) == true } ?? true
     }
 

@@ -34,8 +34,8 @@ struct DrainPlace: Sendable, Equatable {
     /// Whether `path` names the same directory, with or without a trailing slash.
     func isDirectory(_ path: String) -> Bool {
         path == directory
-            || !path.isEmpty && !directory.isEmpty
-                && (path == directory + "/" || path + "/" == directory)
+            || (!path.isEmpty && !directory.isEmpty
+                && (path == directory + "/" || path + "/" == directory))
     }
 
     /// Whether the drain covers this directory of this server.

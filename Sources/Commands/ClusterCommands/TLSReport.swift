@@ -55,7 +55,9 @@ struct TLSReport: Decodable, Sendable {
         let leader = cluster.masters.first { $0.role == "leader" }.flatMap {
             PeerAddress($0.address)
         }
-        guard let leader, await ask(leader.http, client)?.mode ?? "off" != "off" else { return nil }
+        guard let leader, let mode = await ask(leader.http, client)?.mode, mode != "off" else {
+            return nil
+        }
         let addresses = (cluster.masters.map(\.address) + (cluster.servers ?? []).map(\.address))
             .compactMap { PeerAddress($0)?.http }
         // Waiting for a hung master would only repeat what the report says.

@@ -173,7 +173,7 @@ extension VolumeAdmin {
             guard let present = volume.encoded?.ratio else {
                 return kind != .decode && volume.isNearlyFull
             }
-            return kind == .decode || domain != nil && domain != volume.encoded?.failureDomain
+            return kind == .decode || (domain != nil && domain != volume.encoded?.failureDomain)
                 || ShardRatio(parsing: ratio ?? present) != ShardRatio(parsing: present)
         }
 

@@ -137,7 +137,7 @@ extension VolumeAdmin {
         private func findChunks(in volumes: [ListedVolume], _ cluster: AdminSession)
             async throws(CommandFailure) -> ChunkMap?
         {
-            guard skipsChunks || admin.format == .json && !isDeleted else { return nil }
+            guard skipsChunks || (admin.format == .json && !isDeleted) else { return nil }
             let chunks = await ChunkMap.find(for: Set(volumes.map(\.id)), cluster)
             guard let gap = chunks.gap else { return chunks }
             let problem = "cannot tell all chunks from files: \(gap)"

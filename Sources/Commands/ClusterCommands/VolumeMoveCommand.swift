@@ -46,7 +46,7 @@ extension VolumeAdmin {
             guard timeout >= 0 else {
                 throw UsageError("-timeout or -patience must not be negative")
             }
-            guard diskType == nil || source == nil && target == nil else {
+            guard diskType == nil || (source == nil && target == nil) else {
                 throw UsageError("-disk takes neither -from nor -to")
             }
             try selection.check()

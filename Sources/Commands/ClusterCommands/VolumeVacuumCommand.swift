@@ -113,7 +113,7 @@ extension VolumeAdmin {
                 let late = after.filter { volume in
                     volume.info.garbageRatio > garbage && !volume.isTiered
                         && !volume.replicas.isEmpty
-                        && volume.info.compactRevision == revisions[volume.id] ?? 0
+                        && volume.info.compactRevision == (revisions[volume.id] ?? 0)
                         && !failed.contains { $0.volume == volume.id }
                 }
                 if !late.isEmpty {
@@ -177,7 +177,7 @@ extension VolumeAdmin {
                     $0.error ?? "the job was stopped"
                 }) {
                     outcomes.failed(volume.id, CommandFailure("garbage not reclaimed: \(error)"))
-                } else if infos[volume.id]?.compactRevision ?? 0 < volume.info.compactRevision {
+                } else if (infos[volume.id]?.compactRevision ?? 0) < volume.info.compactRevision {
                     outcomes.done(volume.id, "vacuumed, size now \(Quantity.size(size))")
                 } else if volume.isTiered, volume.files > 0, volume.info.garbageRatio > garbage {
                     outcomes.done(
@@ -206,10 +206,10 @@ extension AdminSession {
     /// A job that was refused before its start does not count, because its volume may have no
     /// garbage. An encoded volume's job can also be refused after it has found garbage.
     fileprivate func failedVacuums() async throws(CommandFailure) -> [ListedJob] {
-        try await jobs([]).filter {
-            $0.kind == .vacuum
-                && ($0.state == .stopped
-                    || $0.state == .failed && (!$0.isRefused || $0.begun != nil))
+        try await jobs([]).filter { job in
+            let wasRefusedBeforeStart = job.isRefused && job.begun == nil
+            let hasFailed = job.state == .failed && !wasRefusedBeforeStart
+            return job.kind == .vacuum && (job.state == .stopped || hasFailed)
         }
     }
 }

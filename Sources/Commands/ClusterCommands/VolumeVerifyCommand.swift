@@ -161,7 +161,7 @@ extension VolumeAdmin {
         ) async -> [Finding] {
             let rows = volumes.compactMap(\.encoded).filter { row in
                 node == nil || row.shards.contains { $0.node == node?.http }
-                    || row.isTiered == true && row.members.contains { $0.node == node?.http }
+                    || (row.isTiered == true && row.members.contains { $0.node == node?.http })
             }
             var findings: [Finding] = []
             try? await JobProgress.showing("verify shards", of: rows.map(\.volume), cluster.client)

@@ -8,7 +8,7 @@ package enum InterruptCleanup {
     /// Starts handling the signals.
     ///
     /// Call this before starting any thread, so that all threads inherit the signal mask.
-    /// `beforeExit` runs on another thread, while the command still does.
+    /// `beforeExit` runs on another thread, while the command is still running.
     package static func install(beforeExit: @escaping @Sendable () -> Void = {}) {
         let signals = blockSignals()
         DispatchQueue(label: "weed.interrupt").async { [signals] in
@@ -24,9 +24,11 @@ package enum InterruptCleanup {
         }
     }
 
-    /// Runs `body`, which the first signal only asks to `stop`; the signal takes effect afterwards.
+    /// Runs `body`, and lets it finish if a signal arrives: the signal calls `stop`, and ends the
+    /// process afterwards.
     ///
-    /// Another signal ends the process at once, unless it is within a second: `timeout` sends two.
+    /// A second signal ends the process at once, unless it comes within a second, because `timeout`
+    /// sends two.
     package static func finishing(stop: @escaping @Sendable () -> Void, _ body: () throws -> Void)
         throws
     {
@@ -43,8 +45,8 @@ package enum InterruptCleanup {
             while unsafe sigwait(&signals, &received) != 0 {}
             first.store(received, ordering: .sequentiallyConsistent)
             stop()
-            let patient = ContinuousClock.now + .seconds(1)
-            while unsafe sigwait(&signals, &received) != 0 || ContinuousClock.now < patient {}
+            let ignoredUntil = ContinuousClock.now + .seconds(1)
+            while unsafe sigwait(&signals, &received) != 0 || ContinuousClock.now < ignoredUntil {}
             end(by: received)
         }
         let result = Result(catching: body)
@@ -54,6 +56,8 @@ package enum InterruptCleanup {
         end(by: number)
     }
 
+    /// Blocks the three signals in this thread, so that `sigwait` receives them, and returns their
+    /// set.
     private static func blockSignals() -> sigset_t {
         var signals = sigset_t()
         unsafe sigemptyset(&signals)

@@ -44,6 +44,7 @@ struct FixCommand: Previewable {
         flags.ignored("ecParityShards", noShards)
         flags.ignored("ecUnsafeIgnoreSidecar", isSwitch: true, noShards)
         let hasDirFlag = selection.hasDirFlag
+        // A number is a volume id, unless it can be the name of a directory.
         selection.numbers.readArguments(flags) {
             VolumeArguments.isNumeric($0) && (hasDirFlag || !PosixDisk().exists($0))
         }
@@ -74,6 +75,8 @@ struct FixCommand: Previewable {
         try volumes.checkUnused()
     }
 
+    /// Returns the volumes that the flags and paths select, and the selection with the paths'
+    /// directories.
     private func target() throws -> (selection: VolumeSelection, volumes: [VolumeOnDisk]) {
         var selection = selection
         let places = try paths.map(FixCommand.place)
@@ -81,7 +84,7 @@ struct FixCommand: Previewable {
         let volumes = try selection.volumes(missing: CommandFailure.state).filter { volume in
             places.isEmpty
                 || places.contains {
-                    $0.directory == volume.directory && $0.name ?? volume.name == volume.name
+                    $0.directory == volume.directory && ($0.name == nil || $0.name == volume.name)
                 }
         }
         return (selection, volumes)
@@ -100,6 +103,7 @@ struct FixCommand: Previewable {
     /// Resolves a path argument to a directory and, if it names a `.dat` file, a volume.
     private static func place(_ path: String) throws -> (directory: String, name: VolumeName?) {
         guard PosixDisk().exists(path) else { throw CommandFailure("\(path) does not exist") }
+        // Only a directory exists with a slash after its name.
         guard !PosixDisk().exists(path + "/") else { return (path, nil) }
         var parts = PathText.components(path)
         guard let file = parts.popLast(), file.hasSuffix(".dat"),
@@ -109,6 +113,7 @@ struct FixCommand: Previewable {
         return (root + parts.joined(separator: "/"), name)
     }
 
+    /// Describes the outcome for one volume; damage that remains makes it a failure.
     private func result(_ report: OfflineReindex.Report, _ volume: VolumeOnDisk) -> VolumeResult {
         let legacy = report.hasLegacyIndex ? ", .idx written" : ""
         var result = VolumeResult(

@@ -61,8 +61,10 @@ struct IndexExport: Previewable {
 
     private var directories: [String] { selection.directories }
 
+    /// Whether no volume was selected, so that every `.idx` is written where SeaweedFS expects it.
     private var isAll: Bool { selection.ids.isEmpty && selection.collection.isEmpty }
 
+    /// Returns the selected volumes, and throws if two would be exported to the same file.
     private func volumes() throws(CommandFailure) -> [VolumeOnDisk] {
         // Tiered volumes and SeaweedFS's shards keep the indexes that SeaweedFS wrote.
         let volumes = try selection.dataFiles()
@@ -96,6 +98,7 @@ struct IndexExport: Previewable {
         for volume in try volumes() { try export(volume) }
     }
 
+    /// Writes one volume's `.idx` to `-o`, or into the current directory.
     private func export(_ volume: VolumeOnDisk) throws {
         let path = path ?? "\(volume.name).idx"
         let rows: Int
@@ -110,6 +113,7 @@ struct IndexExport: Previewable {
         Terminal.out("\(rows) rows written to \(path), for \(build(width)) of SeaweedFS")
     }
 
+    /// Names the build of SeaweedFS that reads offsets of this width.
     private func build(_ width: OffsetWidth) -> String {
         width == .four ? "the standard build" : "the large_disk build"
     }
@@ -147,7 +151,7 @@ struct IndexExport: Previewable {
                 "cannot detect the SeaweedFS build from these volumes: pass -offsetBytes=4, or 5 "
                     + "if its version starts with 8000GB")
         }
-        guard wanted ?? width == width else {
+        guard wanted == nil || wanted == width else {
             throw CommandFailure(
                 "these volumes come from \(build(width)) of SeaweedFS, so every .idx was written "
                     + "for that build: no other can read them")

@@ -255,19 +255,20 @@ extension ByteReader where Faults == MasterFaults {
         for (id, directories) in expected { legacyMembership.expect(directories, of: id) }
         guard legacyMembership.members.count == directories.count,
             legacyMembership.expected.count == expected.count,
-            directories.allSatisfy({ legacyMembership.members[$0.0] == $0.1 }),
-            expected.allSatisfy({ legacyMembership.expected[$0.0] == $0.1 })
+            directories.allSatisfy({ legacyMembership.members[$0.id] == $0.directories }),
+            expected.allSatisfy({ legacyMembership.expected[$0.id] == $0.directories })
         else { throw .contradictory }
         return legacyMembership
     }
 
+    /// Decodes a list of volumes with their directories, whose ids must be ascending.
     private mutating func volumeDirectories() throws(MasterCodingError) -> [(
-        VolumeID, [DirectoryID]
+        id: VolumeID, directories: [DirectoryID]
     )] {
-        var volumes: [(VolumeID, [DirectoryID])] = []
+        var volumes: [(id: VolumeID, directories: [DirectoryID])] = []
         for _ in 0..<(try integer(UInt32.self)) {
             let id = try integer(VolumeID.self)
-            guard volumes.last.map({ $0.0 < id }) ?? true else { throw .contradictory }
+            guard volumes.last.map({ $0.id < id }) ?? true else { throw .contradictory }
             volumes.append((id, try legacyMembers()))
         }
         return volumes

@@ -157,7 +157,7 @@ extension ClusterEnvironment {
 
     private func refusal(of change: CatalogChange, after old: VolumeRow?) -> StepError? {
         // A change of another revision is certain to end in a conflict.
-        guard case .put(let row) = change, old?.revision ?? 0 == row.revision,
+        guard case .put(let row) = change, (old?.revision ?? 0) == row.revision,
             let broken = RowInvariant.check(old, row)
         else { return nil }
         let text =

@@ -5,20 +5,29 @@ package import ReplicaControl
 package protocol SiteAccess: ArrivalAccess {
     /// The site's masters, as the operator has written them.
     var name: String { get }
+    /// Sends the leader a report, if any, and returns its overview with the rows that changed after
+    /// `cursor`.
     func describe(after cursor: ChangeCursor?, reporting report: MirrorReport?)
         async throws(StepError) -> SiteOverview
+    /// Asks the leader to change the site's role, or to create or remove a volume.
     func change(_ request: SiteRequest) async throws(StepError)
+    /// Returns a volume server's role, with its replicas that changed after `cursor`.
     func listChanges(on server: PeerAddress, after cursor: ChangeCursor?) async throws(StepError)
         -> ServerChanges
+    /// Reads keys or records from a replica.
     func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply
+    /// Writes records to a replica, which passes them to the other members.
     func copy(_ request: CopyRequest, to server: PeerAddress) async throws(StepError)
         -> [CopyRequest.Outcome]
+    /// Gives a copied replica the age of its original.
     func backdate(_ request: Backdating, on server: PeerAddress) async throws(StepError)
-    /// Returns the Unix second of a replica's last upload, which release 0.5 does not list.
+    /// Returns the Unix second of a replica's last upload, for a server of release 0.5, which does
+    /// not list it.
     func lastWrite(of volume: VolumeID, on server: PeerAddress) async throws(StepError) -> UInt64
 }
 
 extension SiteAccess {
+    /// Returns the leader's overview, without rows.
     package func describe() async throws(StepError) -> SiteOverview {
         try await describe(after: nil, reporting: nil)
     }
@@ -35,9 +44,10 @@ package protocol MirrorEnvironment: Sendable {
 }
 
 extension MirrorEnvironment {
-    /// Repeats `body` after the failures that `isPassing` accepts, for `patience` from the first one.
+    /// Retries `body` after the errors that `isTemporary` accepts, until `patience` has passed
+    /// since the first.
     func retrying<R>(
-        for patience: Duration, if isPassing: (StepError) -> Bool = { $0.kind != .refused },
+        for patience: Duration, if isTemporary: (StepError) -> Bool = { $0.kind != .refused },
         _ body: () async throws(StepError) -> R
     ) async throws(StepError) -> R {
         var end: Duration?
@@ -46,7 +56,7 @@ extension MirrorEnvironment {
                 return try await body()
             } catch {
                 end = end ?? now + patience
-                guard error.kind != .cancelled, isPassing(error), let end, now < end else {
+                guard error.kind != .cancelled, isTemporary(error), let end, now < end else {
                     throw error
                 }
             }

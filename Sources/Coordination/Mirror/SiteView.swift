@@ -2,7 +2,8 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// A leader's overview, with the times between which it was made.
+/// A leader's overview, with the times on the mirror's clock at which it was asked for and
+/// received.
 struct TimedOverview: Sendable {
     var overview: SiteOverview
     let askedAt: Duration
@@ -13,12 +14,14 @@ struct TimedOverview: Sendable {
     /// Returns the earliest time at which something of this age can have happened.
     func time(ofAge age: Duration?) -> Duration? { age.map { askedAt - $0 } }
 
-    /// Returns a time that the leader's clock had reached at `time`.
+    /// Converts a time to the leader's clock, erring toward an earlier one.
     func leaderTime(at time: Duration) -> LeaderTime {
         LeaderTime(term: overview.now.term, time: overview.now.time - (receivedAt - time))
     }
 
-    /// Returns whether the site remembers an outdated profile; leaders of release 0.5 have none.
+    /// Returns whether the site remembers an outdated profile of its partner.
+    ///
+    /// A leader of release 0.5 has no profiles, and reports a digest of 0.
     func needsProfile(of partner: TimedOverview) -> Bool {
         overview.profileDigest != 0
             && ![0, overview.partnerDigest].contains(partner.overview.profileDigest)
@@ -32,26 +35,36 @@ struct TimedOverview: Sendable {
         return min(own, other)
     }
 
-    /// Returns when this site last had nothing that its partner's history lacked.
+    /// Returns the last time at which all of this site's files came from its partner.
+    ///
+    /// That is the last sync, or the time at which it became a standby with no changes of its own.
     func trustedAt(with partner: TimedOverview) -> Duration? {
         later(syncedAt(with: partner), time(ofAge: overview.baselineAge))
     }
 }
 
-/// What a site has of a volume.
+/// What a site has of a volume, with the volume's row in its catalog.
 enum Holding: Sendable {
     case missing
     case deleted(CatalogEntry)
+    /// The site may have the volume, but it cannot be used now; the reason follows "volume 3" in a
+    /// message.
     case unavailable(CatalogEntry?, reason: String)
-    /// These members have every change that was acknowledged before the round; the least damaged is first.
+    /// The volume can be read from these members, the least damaged first.
+    ///
+    /// They have every change that was acknowledged before the round.
     case open(CatalogEntry, [SiteReplica])
 }
 
-/// A copy of one site's catalog and replica states, which is kept current by their changes alone.
+/// The mirror's copy of one site's catalog and replica states.
+///
+/// ``describe(reporting:)`` and ``pollServers()`` fetch only what has changed, so an idle volume
+/// costs nothing.
 final class SiteView: Sendable {
     private struct Server {
         let address: PeerAddress
         var cursor = ChangeCursor()
+        /// The role that the server has last reported.
         var site = SiteState()
         /// Why the server's entries are stale; `nil` if it has answered in this round.
         var failure: String? = "it was not asked yet"
@@ -62,8 +75,10 @@ final class SiteView: Sendable {
         var overview = SiteOverview()
         var cursor = ChangeCursor()
         var rows: [VolumeID: CatalogEntry] = [:]
+        /// The connected volume servers, by numbers that this view assigns.
         var servers: [Int: Server] = [:]
         var replicas: [VolumeID: [(server: Int, entry: ReplicaEntry)]] = [:]
+        /// The volumes for the next ``takeChanged()``.
         var changed: Set<VolumeID> = []
 
         func volumes(on server: Int) -> [VolumeID] {
@@ -101,6 +116,7 @@ final class SiteView: Sendable {
             let receivedAt = environment.now
             let page = exchange(&overview.rows, with: ChangePage())
             state.withLock { state in
+                // A new leader has another log, and sends all rows again.
                 if page.cursor.log != state.cursor.log {
                     state.changed.formUnion(exchange(&state.rows, with: [:]).keys)
                 }
@@ -119,7 +135,10 @@ final class SiteView: Sendable {
         }
     }
 
-    /// Asks the connected servers what has changed; rows only vouch for entries that are read after them.
+    /// Asks the connected servers which replicas have changed.
+    ///
+    /// Call it after ``describe(reporting:)``, because a row's members count only for entries that
+    /// were read later.
     func pollServers() async {
         let now = environment.now
         let due = state.withLock { state in
@@ -140,6 +159,7 @@ final class SiteView: Sendable {
         _ = await due.inParallel { [self] in await poll($0.value, as: $0.key) }
     }
 
+    /// Fetches the changes of one server, or records why that has failed.
     private func poll(_ before: Server, as number: Int) async {
         var server = before
         var askedAt = environment.now
@@ -167,7 +187,8 @@ final class SiteView: Sendable {
             }
             server.failure = nil
         } catch {
-            // A server that does not answer may take only a third of the rounds' time.
+            // The pause is twice the time that the call took, so a silent server takes at most a
+            // third of the rounds' time.
             server.failure = error.description
             server.retryAt = environment.now + (environment.now - askedAt) * 2
         }
@@ -199,9 +220,9 @@ final class SiteView: Sendable {
         state.withLock { $0.overview.unreadableVolumes.contains(id) }
     }
 
-    /// Reads the largest key of each volume, and returns the largest of those below `limit`.
+    /// Refreshes the view, and returns the largest file key below `limit` that a replica reports.
     ///
-    /// The result is `nil` unless every volume tells its key.
+    /// The result is `nil` unless every volume can report its largest key.
     func readLargestKey(below limit: NeedleKey = .max) async -> NeedleKey? {
         guard (try? await describe()) != nil else { return nil }
         await pollServers()
@@ -221,11 +242,13 @@ final class SiteView: Sendable {
         return largest
     }
 
+    /// Why servers did not answer the last time that they were asked.
     var serverFailures: [String] {
         state.withLock { $0.servers.values.compactMap(\.failure).sorted() }
     }
 
-    /// Why the site may have, or may still acknowledge, changes that no holding shows.
+    /// Why this view may miss changes that the site has or may still acknowledge; `nil` if it is
+    /// complete.
     var gap: String? {
         state.withLock { state in
             if state.overview.isWarmingUp { return "its new leader waits for the volume servers" }
@@ -241,12 +264,15 @@ final class SiteView: Sendable {
         }
     }
 
-    /// Returns the holding as of the last round; a copy under way hides it, unless `ignoringCopies`.
+    /// Returns what the site had of a volume in the last round.
+    ///
+    /// A volume with a change under way counts as unavailable, unless `ignoringCopies`.
     func holding(of id: VolumeID, ignoringCopies: Bool = false) -> Holding {
         state.withLock { state in
             let listed = state.replicas[id] ?? []
             guard let row = state.rows[id] else {
-                // The replicas of an expired volume may outlast its row.
+                // A replica with files but no row may yet get one, unless it has a TTL: the
+                // replicas of an expired volume may outlast its row.
                 let isUnknown =
                     state.overview.isWarmingUp
                     || listed.contains { !$0.entry.hasTTL && $0.entry.digest?.files != 0 }
@@ -263,10 +289,10 @@ final class SiteView: Sendable {
             // A deposed leader may still list a member that a later epoch has left out.
             let newest = listed.filter { $0.entry.phase == .active }.map(\.entry.epoch).max() ?? 0
             let members = listed.compactMap { number, entry -> SiteReplica? in
+                let isInNewestEpoch = entry.phase != .single && entry.epoch >= newest
                 guard let server = state.servers[number], server.failure == nil,
-                    row.members.contains(entry.directory),
-                    entry.isCurrent,
-                    row.condition == .single || entry.phase != .single && entry.epoch >= newest
+                    row.members.contains(entry.directory), entry.isCurrent,
+                    row.condition == .single || isInNewestEpoch
                 else { return nil }
                 return SiteReplica(site: site, server: server.address, entry: entry)
             }

@@ -87,8 +87,9 @@ struct VersionTable {
     /// Records the version of a change and returns `nil`; if the change is stale, returns the
     /// version that a retry must exceed.
     mutating func accept(_ version: UInt64, of ref: KeyRef) -> UInt64? {
-        guard version < VersionTable.versionLimit, version > recent[ref] ?? earlier[ref] ?? floor
-        else { return highest }
+        guard version < VersionTable.versionLimit else { return highest }
+        let latest = recent[ref] ?? earlier[ref] ?? floor
+        guard version > latest else { return highest }
         if recent.count >= limit {
             floor = highestEarlier
             highestEarlier = highest

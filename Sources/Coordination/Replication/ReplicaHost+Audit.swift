@@ -71,8 +71,8 @@ extension ReplicaHost {
         // therefore cannot miss the key in both places.
         let isQueued = keys.map { coordinated.contains(KeyRef(volume: id, key: $0)) }
         let (status, partialKeys) = replica.state.withLock { ($0.status, $0.partialKeys) }
-        guard status.phase == .active || status.phase == .fenced && status.isWitness,
-            status.epoch == epoch, !status.hasUnreplicatedChanges
+        let isWitness = status.phase == .active || (status.phase == .fenced && status.isWitness)
+        guard isWitness, status.epoch == epoch, !status.hasUnreplicatedChanges
         else { throw StepError(.stale, "volume \(id) is no witness in epoch \(epoch)") }
         return keys.indices.filter { isQueued[$0] || partialKeys?.contains(keys[$0]) ?? true }
             .map { UInt32($0) }

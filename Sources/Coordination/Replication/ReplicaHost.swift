@@ -109,7 +109,7 @@ package final class ReplicaHost: Sendable {
         if site.obeyed.role != .none, volume.info.fileCount == 0 {
             try? volume.prepareFingerprints()
         }
-        guard masters != .withoutCatalog, volume.replicaFile?.directory ?? 0 == 0,
+        guard masters != .withoutCatalog, (volume.replicaFile?.directory ?? 0) == 0,
             Replica.isAlone(volume)
         else { return }
         try? ReplicaRecorder(volume, environment).claim()
@@ -126,7 +126,9 @@ package final class ReplicaHost: Sendable {
             !$0.isUnmanaged && $0.status.phase != .single && $0.status.phase != .compatibility
         }
         // A `nil` setting restores the one in the data file's superblock, which may be `000`.
-        if isOneOfSeveral == true, replication?.copies ?? 1 == 1 { try volume.sealAtNextOpen() }
+        if isOneOfSeveral == true, replication == nil || replication?.copies == 1 {
+            try volume.sealAtNextOpen()
+        }
     }
 
     /// Tells the leader that `VolumeConfigure` has changed this replica's replication setting.
@@ -271,10 +273,9 @@ package final class ReplicaHost: Sendable {
         _ then: @escaping @Sendable () -> Void
     ) {
         let generation = replica.state.withLock { state in
-            state.isSwitching
-                || state.status.phase == .fenced
-                    && state.authority &+ state.status.epoch == stampEpoch
-                ? state.generation : nil
+            let isFencedForEpoch =
+                state.status.phase == .fenced && state.authority &+ state.status.epoch == stampEpoch
+            return state.isSwitching || isFencedForEpoch ? state.generation : nil
         }
         guard let generation else { return then() }
         let deadline = deadline ?? environment.now + ReplicaHost.changeTimeout / 2

@@ -22,7 +22,7 @@ struct ReplicaRecorder: Sendable {
     /// rely on ``activate(_:epoch:)`` to create the file.
     func claim() throws(NeedleError) {
         try volume.updateReplicaFile { file in
-            if file?.directory ?? 0 == 0 {
+            if (file?.directory ?? 0) == 0 {
                 file = ReplicaFile(directory: directory, wasActive: true)
             }
             return false
@@ -54,7 +54,7 @@ struct ReplicaRecorder: Sendable {
                 activation.mode == .epochs
                 || old.map { $0.hasUsedEpochs || !$0.peers.isEmpty } == true
             file = new
-            if new.goal != old?.goal ?? 0 { return true }
+            if new.goal != (old?.goal ?? 0) { return true }
             guard let old else { return false }
             // Outside the epoch protocol, ``storeEpoch(_:)`` has not synced the new epoch. With the
             // old one, a restored catalog could take the replica for a stale former member.

@@ -8,22 +8,29 @@ import Synchronization
 
 /// Writes a shard under a temporary name, and installs it once it is whole, checked and synced.
 final class IncomingShard: ShardSink {
+    /// What has been written so far.
     private struct Progress {
         let file: any DiskFile
         let writer: BulkWriter
         var pages = 0
+        /// The running checksum of the pages.
         var checksum: UInt32 = 0
     }
 
     private let format: ShardFormat
+    /// See ``ShardUpload/isFirst``.
     private let isFirst: Bool
+    /// The shard's name and place, once it is installed.
     private let copy: ShardCopy
+    /// The path to which it is written until then.
     private let temporary: String
     private let store: ShardStore
+    /// The owner of the room that is claimed for the shard.
     private let intake: ShardIntake
     /// The progress, or `nil` once the shard is finished or discarded.
     private let progress = Mutex<Progress?>(nil)
 
+    /// Claims room in one of the directories, and creates the temporary file at its full size.
     init(
         _ upload: ShardUpload, among directories: [ShardDirectory], _ store: ShardStore,
         _ intake: ShardIntake
@@ -54,10 +61,11 @@ final class IncomingShard: ShardSink {
 
     deinit { cancel() }
 
+    /// Verifies and writes the next pages; after a write error, the shard is discarded.
     func append(_ bytes: [UInt8]) throws(StepError) {
         guard var next = progress.withLock({ $0 }) else { throw refusal("its transfer has ended") }
         let pages = next.pages..<next.pages + bytes.count / format.stride
-        guard !pages.isEmpty, format.run(from: next.pages)?.count ?? 0 >= pages.count,
+        guard !pages.isEmpty, (format.run(from: next.pages)?.count ?? 0) >= pages.count,
             format.check(bytes, as: pages, of: copy.id.number).isIntact
         else { throw refusal("the \(bytes.count) bytes at page \(next.pages) are not its pages") }
         do throws(DiskError) {
@@ -71,6 +79,7 @@ final class IncomingShard: ShardSink {
         progress.withLock { [next] in $0? = next }
     }
 
+    /// Checks the shard against its complete encoding, writes its header, and installs it.
     func finish(_ encoding: Encoding) throws(StepError) {
         guard let last = progress.withLock({ $0.take() }) else {
             throw refusal("its transfer has ended")
@@ -100,6 +109,7 @@ final class IncomingShard: ShardSink {
         }
     }
 
+    /// Discards the shard, unless it is already finished or discarded.
     func cancel() {
         if progress.withLock({ $0.take() }) != nil { discard() }
     }

@@ -25,7 +25,7 @@ final class KnownLocations: Sendable {
 
     var all: [ShardLocation] { state.withLock { $0.locations } }
 
-    func isDue(at now: Duration) -> Bool { state.withLock { now >= $0.expiry ?? now } }
+    func isDue(at now: Duration) -> Bool { state.withLock { $0.expiry }.map { now >= $0 } ?? true }
 
     /// Brings the next refresh forward, because a shard did not answer.
     func noteFailure() { state.withLock { $0.expiry = $0.retry } }

@@ -50,7 +50,7 @@ final class ShardScrubber: Sendable {
         guard period > 0, var own = state.withLock({ $0.take() }) else { return Self.idlePause }
         defer { state.withLock { [own] in $0 = own } }
         let now = store.environment.now
-        if own.queue.isEmpty, now >= own.nextPlan ?? now { plan(&own) }
+        if own.queue.isEmpty, own.nextPlan.map({ now >= $0 }) ?? true { plan(&own) }
         let elapsed = own.lastStep.map { now - $0 } ?? Self.busyPause
         own.credit = min(own.credit + elapsed / .seconds(1) * Double(own.rate), Self.stepLimit)
         own.lastStep = now

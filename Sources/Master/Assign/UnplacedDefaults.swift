@@ -3,7 +3,8 @@ import Cluster
 package import Model
 package import Pages
 
-/// Finds the default settings that the servers cannot satisfy, before an upload has failed.
+/// Finds default settings for which the servers cannot place a volume, so that status warns before
+/// an upload fails.
 package struct UnplacedDefaults {
     static let remedy =
         "Start or add volume servers with a suitable `-disk`, `-rack` and `-dataCenter`. "
@@ -21,22 +22,24 @@ package struct UnplacedDefaults {
     package var issues: [HealthIssue] {
         // A cluster without volume servers has an issue of its own.
         guard !topology.servers.isEmpty else { return [] }
-        let isUsed = topology.catalog.rules["*"].replication == nil
-        if isUsed, let reason = topology.whyImpossible(replication) {
+        let usesDefaultReplication = topology.catalog.rules["*"].replication == nil
+        if usesDefaultReplication, let reason = topology.whyImpossible(replication) {
             return [
                 HealthIssue(
                     .unwritable, "Uploads with the default replication cannot be placed",
                     reasons: [reason], remedy: Self.remedy)
             ]
         }
-        // These are only notes: a rule may have been forced ahead of its servers, and clients may
-        // all name a disk type.
+        // These are only notes, because a rule may have been set before its servers were added, and
+        // all clients may name their own disk type.
         var reasons = topology.catalog.rules.all.compactMap { rule -> String? in
             guard rule.replication != nil || rule.diskType != nil else { return nil }
             return reason(rule.replication ?? replication, on: rule.diskType)
                 .map { "the rule for \(rule.name.text.shellWord): \($0)" }
         }
-        if isUsed, let reason = reason(replication, on: topology.catalog.rules["*"].diskType) {
+        if usesDefaultReplication,
+            let reason = reason(replication, on: topology.catalog.rules["*"].diskType)
+        {
             reasons.insert("-defaultReplication: \(reason)", at: 0)
         }
         guard !reasons.isEmpty, !isServerAway else { return [] }

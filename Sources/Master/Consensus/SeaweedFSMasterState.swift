@@ -34,7 +34,7 @@ struct SeaweedFSMasterState: Sendable, Hashable {
             + portDirectories(in: directory).map { look(in: $0, isOwn: true) }
         return found.compactMap(\.self).reduce(nil) { whole, next in
             guard var whole else { return next }
-            if next.largest ?? 0 > whole.largest ?? 0 { whole.directory = next.directory }
+            if (next.largest ?? 0) > (whole.largest ?? 0) { whole.directory = next.directory }
             whole.largest = [whole.largest, next.largest].compactMap(\.self).max()
             whole.problems += next.problems
             return whole

@@ -12,7 +12,8 @@ public struct StoredState: Sendable {
             try image.snapshot.map { try MasterState(decoding: $0.state, pages: $0.pages) }
             ?? MasterState()
         for entry in image.entries
-        where entry.index > image.snapshot?.index ?? 0 && entry.type == EntryType.command.rawValue {
+        where entry.index > (image.snapshot?.index ?? 0) && entry.type == EntryType.command.rawValue
+        {
             _ = state.apply(try MasterCommand(decoding: entry.payload))
         }
         self.state = state

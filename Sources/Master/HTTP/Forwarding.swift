@@ -54,7 +54,7 @@ extension MasterHandler {
         _ route: Route, _ request: HTTPRequest, _ exchange: Exchange,
         since start: ContinuousClock.Instant, failed: (leader: String, reply: Reply)?
     ) {
-        if core.isLeading || core.leader == nil && canServeWithoutLeader(route, request) {
+        if core.isLeading || (core.leader == nil && canServeWithoutLeader(route, request)) {
             return serve(route, request, exchange)
         }
         let left = core.masters.timeLeftForLeader(since: start)

@@ -59,7 +59,7 @@ extension MasterHandler {
         } catch {
             return Reply.error(400, error.description, pretty: pretty).send(request, exchange)
         }
-        if request.contentLength ?? 0 > submitLimit {
+        if (request.contentLength ?? 0) > submitLimit {
             return tooLarge(pretty).send(request, exchange)
         }
         if let assigned = core.assignNow(assignRequest) {

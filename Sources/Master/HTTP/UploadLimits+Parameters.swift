@@ -1,14 +1,17 @@
 import Access
 
 extension UploadLimits {
-    /// Reads the limits that an assign wants for its token; `nil` if it names none.
+    /// Reads the limits that an assign asks for in its token, or returns `nil` if it asks for none.
+    ///
+    /// `count` is the number of ids that it assigns, and `keys` are the keys for write tokens.
     init?(_ parameters: Parameters, count: UInt64, keys: @autoclosure () -> TokenKeys)
         throws(ParameterError)
     {
         let flag = parameters["uploadOnly"]
         let size = parameters.all("maxBytes").first
         let types = parameters.all("types")
-        guard !(flag.isEmpty || flag == "false") || size != nil || !types.isEmpty else {
+        let isFlagSet = !flag.isEmpty && flag != "false"
+        guard isFlagSet || size != nil || !types.isEmpty else {
             return nil
         }
         func require(_ condition: Bool, _ text: String) throws(ParameterError) {

@@ -177,7 +177,7 @@ struct Watchers: Sendable {
     func nodes(_ type: String, group: String?) -> [NodeUpdate] {
         var seen: Set<String> = []
         return watchers.values.filter {
-            $0.client.type == type && $0.client.group == group ?? $0.client.group
+            $0.client.type == type && (group == nil || $0.client.group == group)
         }
         .sorted { ($0.createdAt, $0.client.address) < ($1.createdAt, $1.client.address) }
         .filter { seen.insert($0.client.address).inserted }

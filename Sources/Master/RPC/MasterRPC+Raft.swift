@@ -76,6 +76,7 @@ extension MasterRPC {
         }
     }
 
+    /// Throws unless this master is the leader; `action` and `id` go into the error.
     private func lead(_ action: String, _ id: String) throws {
         guard core.isLeading else {
             throw RPCError(
@@ -96,6 +97,7 @@ extension MasterRPC {
             found.append(named)
         }
         if let address = PeerAddress(address) {
+            // The address is tried first as a gRPC address, whose HTTP port is 10000 lower.
             let http = address.port - PeerAddress.grpcOffset
             if http > 0 {
                 found.append(
@@ -118,7 +120,7 @@ extension MasterRPC {
         for candidate in candidates {
             let found = membership.members.first { member in
                 PeerAddress(member.address) == candidate
-                    || member.id == raftStatus.node && own == candidate
+                    || (member.id == raftStatus.node && own == candidate)
             }
             if let found { return found.id }
         }

@@ -154,7 +154,7 @@ struct MasterRPC: RPCService {
         } isSufficient: { shards in
             // A forced decode gives up the files that the listed shards cannot supply.
             let intact = shards.map(\.status).filter { !$0.isDamaged }
-            return Set(intact.map(\.id.number)).count >= intact.first?.ratio?.data ?? .max
+            return Set(intact.map(\.id.number)).count >= (intact.first?.ratio?.data ?? .max)
         }
         let departed = core.shared.withLock {
             $0.leader?.scheduler.departedShards(
@@ -180,6 +180,7 @@ struct MasterRPC: RPCService {
             code: .unavailable, message: "\(AssignRefusal.warmingUp(seconds: retryAfter))")
     }
 
+    /// Lists the holders of the shards that SeaweedFS has made of a volume.
     func lookupEcVolume(
         request: MasterPb_LookupEcVolumeRequest, context: ServerContext
     ) async throws -> MasterPb_LookupEcVolumeResponse {

@@ -34,7 +34,7 @@ struct VolumeFilter: Sendable {
 
     /// Returns whether the filter selects few volumes, however many there are.
     func isNarrow(_ limits: ListingLimits) -> Bool {
-        isTopologyOnly || !volumes.isEmpty && volumes.count <= limits.smallReplicas
+        isTopologyOnly || (!volumes.isEmpty && volumes.count <= limits.smallReplicas)
     }
 
     func takes(_ id: VolumeID, of name: String) -> Bool {

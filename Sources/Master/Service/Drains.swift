@@ -123,7 +123,7 @@ extension Topology {
             \.volumes)
         let counted = Set(drain.volumes.map(\.id) + undeleted)
         let others = (drain.server?.directories ?? []).map(\.id).filter {
-            $0 != drain.directory?.id ?? $0
+            drain.directory != nil && $0 != drain.directory?.id
         }
         for (id, absence) in server.absences.sorted(by: { $0.key < $1.key })
         where [.opening, .unmounted, .failed].contains(absence) && !counted.contains(id) {

@@ -6,18 +6,21 @@ import Platform
 /// Files whose lifetimes end close together share a bucket. A bucket spans at most 1/256 of the
 /// TTL, or two seconds, and its files count as expired once the last of them has.
 struct ExpiryTable: Equatable {
-    /// The TTLs between two powers of two, which have buckets of the same width.
+    /// A class of TTLs between two powers of two, whose buckets have the same width.
     private struct Scale: Comparable {
         private static let inexactFlag: UInt8 = 0x80
+        /// The base-2 logarithm of the bucket width, plus `inexactFlag` if the TTL is an estimate.
         let stored: UInt8
 
         init(stored: UInt8) { self.stored = stored }
 
         init(_ lifetime: Lifetime) {
+            // The width is the TTL's highest power of two divided by 256, and at least two seconds.
             let shift = min(max(1, 55 - lifetime.seconds.leadingZeroBitCount), 32)
             stored = UInt8(shift) | (lifetime.isExact ? 0 : Self.inexactFlag)
         }
 
+        /// The number of seconds that one bucket spans.
         var width: UInt64 { 1 << UInt64(min(32, stored & ~Self.inexactFlag)) }
         /// An upper bound of the TTL, if one is known.
         var longestTTL: UInt64? { stored & Self.inexactFlag == 0 ? width << 9 : nil }
@@ -25,6 +28,7 @@ struct ExpiryTable: Equatable {
         static func < (one: Scale, other: Scale) -> Bool { one.stored < other.stored }
     }
 
+    /// The files of one scale that expire in one span of time.
     private struct Bucket: Equatable {
         let scale: Scale
         /// The range of the files' ``Lifetime/lastSecond``.
@@ -36,7 +40,7 @@ struct ExpiryTable: Equatable {
         }
     }
 
-    /// Lifetimes that end later than this come from damaged records, and could overflow.
+    /// Lifetimes that end after this Unix second come from damaged records, and could overflow.
     private static let latestSecond: UInt64 = 1 << 41
 
     /// The buckets, sorted by scale and time.
@@ -74,10 +78,13 @@ struct ExpiryTable: Equatable {
 
     /// Returns the files that have certainly expired.
     func expired(at time: TrustedTime) -> (files: UInt64, bytes: UInt64) {
-        buckets.reduce(into: (0, 0)) { sum, bucket in
-            guard bucket.isOver(bucket.last, at: time) else { return }
-            sum = (sum.0 &+ bucket.files, sum.1 &+ bucket.bytes)
+        var files: UInt64 = 0
+        var bytes: UInt64 = 0
+        for bucket in buckets where bucket.isOver(bucket.last, at: time) {
+            files &+= bucket.files
+            bytes &+= bucket.bytes
         }
+        return (files, bytes)
     }
 
     /// Returns whether a file may have expired, even if others of its bucket have not.

@@ -2,9 +2,11 @@ import Bytes
 import Model
 import Platform
 
-/// What a volume knows about the age of its files: when the first came, and when each expires.
+/// What a volume knows about the age of its files: when the first was written, and when each
+/// expires.
 ///
-/// The index stores it beside the checkpoint. If an index lacks it, ``AgeCensus`` finds it again.
+/// The index stores this value beside its checkpoint. If an index lacks it, ``AgeCensus`` rebuilds
+/// it.
 struct FileAges: Equatable {
     /// The Unix second of the first file, which a compaction may have dropped since; 0 if unknown.
     private(set) var firstWrite: UInt64 = 0
@@ -12,7 +14,7 @@ struct FileAges: Equatable {
     private(set) var formerSize: UInt64 = 0
     /// The files with a TTL, among those below ``firstUncountedKey``.
     private(set) var expiring = ExpiryTable()
-    /// The key at which the census goes on, or `nil` if every file is counted.
+    /// The key at which the census continues, or `nil` if every file is counted.
     var firstUncountedKey: NeedleKey?
 
     /// The state of a volume whose files have yet to be examined.
@@ -24,8 +26,10 @@ struct FileAges: Equatable {
     @inline(__always)
     mutating func add(_ key: NeedleKey, _ lifetime: Lifetime?, bytes: UInt64, appendedAt: UInt64) {
         let second = appendedAt / 1_000_000_000
-        // Records that only stand in for a file have the earliest possible time.
-        if second &- 1 < firstWrite &- 1, appendedAt > CompactionCopier.expiredTime + 1 {
+        // The wrapping subtraction sorts 0, which means unknown, after every real time.
+        let isEarliest = second &- 1 < firstWrite &- 1
+        // A compaction gives the records that stand in for expired files the earliest possible time.
+        if isEarliest, appendedAt > CompactionCopier.expiredTime + 1 {
             firstWrite = second
         }
         if let lifetime, isCounted(key) { expiring.add(lifetime, bytes: bytes, now: second) }
@@ -38,7 +42,7 @@ struct FileAges: Equatable {
         expiring.remove(lifetime, bytes: bytes)
     }
 
-    /// Takes over the history of the data file, of `size` bytes, that a compaction replaces.
+    /// Inherits the first write and the size of the data file that a compaction replaces.
     mutating func succeed(_ old: FileAges, size: UInt64) {
         noteWrite(at: old.firstWrite)
         formerSize = max(old.formerSize, size)

@@ -184,11 +184,11 @@ extension StoredNeedle {
     /// A SeaweedFS compaction may replace an empty file's cookie with a constant. The real cookie is
     /// then unknown, so any cookie matches.
     package func accepts(_ cookie: UInt32) -> Bool {
-        self.cookie == cookie || recordSize == 0 && self.cookie == Record.replayedCookie
+        self.cookie == cookie || (recordSize == 0 && self.cookie == Record.replayedCookie)
     }
 
     /// Returns whether the needle has expired at `now` (Unix seconds).
-    package func isExpired(at now: UInt64) -> Bool { now > lastSecond ?? .max }
+    package func isExpired(at now: UInt64) -> Bool { now > (lastSecond ?? .max) }
 
     /// Returns whether the needle has certainly expired, so that it may be destroyed.
     package func isDisposable(at time: TrustedTime) -> Bool {

@@ -3,8 +3,9 @@ import Synchronization
 
 /// Decides whether a data directory has failed, which means that nothing in it can be read.
 ///
-/// A failed read or write may concern one sector or file, so it only makes a ``ReadProbe`` due.
-/// A directory that is full, read-only or slow has not failed.
+/// A failed read or write may concern only one sector or file, so it merely triggers a
+/// ``ReadProbe``. The verdict changes once several probes in a row contradict it. A directory that
+/// is full, read-only or slow has not failed.
 final class DirectoryHealth: Sendable {
     /// A change of the verdict.
     enum Change: Equatable {
@@ -16,8 +17,10 @@ final class DirectoryHealth: Sendable {
     private static let probesToFail = 2, probesToRecover = 5
 
     private struct State {
+        /// The number of ticks so far, which come once a second.
         var seconds: UInt64 = 0
-        /// The probe that has shown the failure, and that has to succeed again.
+        /// The probe that showed the failure and must succeed again; `nil` while the directory
+        /// works.
         var failedProbe: ReadProbe?
         /// The number of probes in a row that contradict the verdict.
         var contradictions = 0
@@ -29,14 +32,16 @@ final class DirectoryHealth: Sendable {
 
     var hasFailed: Bool { state.withLock { $0.failedProbe != nil } }
 
-    /// Notes an error of the disk.
+    /// Notes an I/O error, so that the next tick probes the disk.
     func suspect() { isSuspected.store(true, ordering: .relaxed) }
 
-    /// Runs the probes if they are due; one thread calls this once a second, and it blocks.
+    /// Runs the probes if they are due, and returns how the verdict has changed, if it has.
     ///
-    /// `probes` has one for each disk that the directory needs. An idle disk is read every `period`
-    /// seconds, or never if that is 0.
+    /// One thread calls this once a second, and it blocks. `probes` returns one probe for each disk
+    /// that the directory needs. A disk without errors is probed every `period` seconds, or never
+    /// if that is 0.
     func tick(period: Int, probes: () -> [ReadProbe]) -> Change? {
+        // The probes block, so they run on a copy of the state, outside the lock.
         var own = state.withLock { $0 }
         defer { state.withLock { [own] in $0 = own } }
         own.seconds += 1
@@ -48,10 +53,9 @@ final class DirectoryHealth: Sendable {
             own.contradictions = 0
             return .recovered
         }
-        guard
-            isSuspected.exchange(false, ordering: .relaxed) || own.contradictions > 0
-                || period > 0 && own.seconds.isMultiple(of: UInt64(period))
-        else { return nil }
+        let wasSuspected = isSuspected.exchange(false, ordering: .relaxed)
+        let isPeriodOver = period > 0 && own.seconds.isMultiple(of: UInt64(period))
+        guard wasSuspected || own.contradictions > 0 || isPeriodOver else { return nil }
         for probe in probes() {
             guard case .unreadable(let error) = probe.run(round: own.seconds) else { continue }
             own.contradictions += 1

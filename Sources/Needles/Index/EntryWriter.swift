@@ -8,7 +8,9 @@ struct EntryWriter {
     /// The sum of the hashes of all entries, if it is known.
     private var entrySum: UInt64?
 
-    /// Call this before anything changes in the transaction, and ``finish(_:)`` last.
+    /// Creates a writer, which must happen before anything changes in the transaction.
+    ///
+    /// The caller ends with ``finish(_:)``.
     init(_ index: NeedleIndex, _ transaction: borrowing ReadTransaction) throws(LMDBError) {
         self.index = index
         sections = try SectionRows(index, transaction)
@@ -65,7 +67,7 @@ struct EntryWriter {
                     guard let row = SummaryRows.row(key, entry), var old = found,
                         old.isSameRecord(as: entry)
                     else { continue }
-                    if key <= lastRow ?? .max {
+                    if key <= (lastRow ?? .max) {
                         var rows = SummaryRows()
                         old.summary = try rows.summary(key, old, meta)
                     }
@@ -96,6 +98,8 @@ struct EntryWriter {
         return key + 1
     }
 
+    /// Looks up a key's entry; with `mayBeNext`, it tries the cursor's next record before it
+    /// searches.
     private static func entry(of key: NeedleKey, _ entries: borrowing Cursor, mayBeNext: Bool)
         throws(LMDBError) -> IndexEntry?
     {
@@ -110,6 +114,8 @@ struct EntryWriter {
         return found.entry
     }
 
+    /// Writes an entry whose key is above all others, at the cursor, which is at the end of the
+    /// table.
     private static func append(
         _ words: (UInt64, UInt64), for key: NeedleKey, _ transaction: borrowing WriteTransaction,
         _ entries: borrowing Cursor

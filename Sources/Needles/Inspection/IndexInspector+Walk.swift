@@ -37,7 +37,8 @@ extension IndexInspector {
             guard old.offset <= entry.offset else { return indexed }
             var result = item(indexed.key)
             if isDeleteOnly { result.entry = old }
-            result.entry?.isDeleted = entry.isDeleted || old.offset == entry.offset && old.isDeleted
+            result.entry?.isDeleted =
+                entry.isDeleted || (old.offset == entry.offset && old.isDeleted)
             return result
         }
 

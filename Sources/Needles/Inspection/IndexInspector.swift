@@ -200,7 +200,7 @@ public struct IndexInspector {
             found = batch.first
             return true
         }
-        if let damage = walk.lastDamage, damage.range.lowerBound >= found?.entry?.offset ?? 0 {
+        if let damage = walk.lastDamage, damage.range.lowerBound >= (found?.entry?.offset ?? 0) {
             throw .damaged(
                 data.volume, offset: damage.range.lowerBound,
                 expected: "a record that may be the newest of needle \(hex(key))",

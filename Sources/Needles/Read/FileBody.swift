@@ -34,7 +34,7 @@ public struct FileBody: Sendable {
     }
 
     /// Whether the body lies in the base of a thin replica, so that reads wait for other servers.
-    package var isInBase: Bool { offset < (body.file as? ThinFile)?.base.encoding.baseSize ?? 0 }
+    package var isInBase: Bool { offset < ((body.file as? ThinFile)?.base.encoding.baseSize ?? 0) }
 
     /// Keeps a body in the object store from downloading more than these parts in advance.
     package func expectReads(of parts: @autoclosure () -> [Range<UInt64>]) {

@@ -150,7 +150,7 @@ extension Volume {
                 found = try lookup()
             }
         }
-        if onlyCurrent, found?.offset ?? 0 < doubtfulEnd { throw .mayBeOutdated(in: id) }
+        if onlyCurrent, (found?.offset ?? 0) < doubtfulEnd { throw .mayBeOutdated(in: id) }
         return found.map { (generation, $0) }
     }
 

@@ -116,7 +116,7 @@ struct RecordCursor: Sendable {
     var position: UInt64 { scanner.position }
     var isAtEnd: Bool { position >= end }
 
-    private var isUnsynced: Bool { position >= unsynced?.start ?? .max }
+    private var isUnsynced: Bool { position >= (unsynced?.start ?? .max) }
     private var isAtFirstRecord: Bool {
         position == data.firstLocalRecord || position == data.superBlock.firstRecord
     }
@@ -279,8 +279,8 @@ struct RecordCursor: Sendable {
     /// Reconstructs the damaged record at the position, unless the result contradicts `known`.
     private mutating func identify(within known: Boundaries?) throws(NeedleError) -> DamagedRecord?
     {
-        guard var record = try scanner.identify(), record.end <= known?.next ?? .max,
-            record.isKeyConfirmed || record.end == known?.recordEnd ?? record.end
+        guard var record = try scanner.identify(), record.end <= (known?.next ?? .max),
+            record.isKeyConfirmed || known?.recordEnd == nil || record.end == known?.recordEnd
         else { return nil }
         if !record.isKeyConfirmed, emptyFiles.contains(position) { record.isDelete = false }
         if !expectsMetaCRC { record.isKeyInDoubt = false }
@@ -293,7 +293,7 @@ struct RecordCursor: Sendable {
         if let known, let recordEnd = known.recordEnd { return min(recordEnd, known.next) }
         // Unsynced records are in append order, so an older one must be the content of a stored
         // file. Elsewhere times do not help, because compaction orders records by key.
-        let isOrdered = isUnsynced && unsynced?.start ?? 0 > data.superBlock.firstRecord
+        let isOrdered = isUnsynced && (unsynced?.start ?? 0) > data.superBlock.firstRecord
         let since = isOrdered ? lastAppend : RecordScanner.earliestTime
         let distance = (known?.next ?? end) - position
         return try scanner.resynchronise(since: since, distance: distance)?.offset ?? known?.next

@@ -201,7 +201,7 @@ struct RecordScanner {
                 case .record(let record) = try examine(start)
             else { continue }
             // Zeros at the end of a file's data, with the file's footer, look like a delete.
-            if header.size > 0 || record.checksum == 0 && isPossible(record.appendedAt) {
+            if header.size > 0 || (record.checksum == 0 && isPossible(record.appendedAt)) {
                 return true
             }
         }
@@ -370,7 +370,7 @@ struct RecordScanner {
             {
                 return true
             }
-            return !endsWithinFile || metaCRC == .foreign && UInt32(truncatingIfNeeded: time) == 0
+            return !endsWithinFile || (metaCRC == .foreign && UInt32(truncatingIfNeeded: time) == 0)
         }
     }
 
@@ -419,8 +419,8 @@ struct RecordScanner {
             && stored.begins(with: header.size)
         let isOwn =
             isDelete
-            || !mayMatchByChance
-                && stored.begins(with: Record.metaCRC(crc: crc, isDelete: false, room: width))
+            || (!mayMatchByChance
+                && stored.begins(with: Record.metaCRC(crc: crc, isDelete: false, room: width)))
         let isForeign = !isOwn && stored.begins(with: header.size)
         var fault: MetaCRCFault?
         if !isOwn, !isForeign, version == 3, padding >= 4 {

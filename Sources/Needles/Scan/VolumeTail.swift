@@ -42,7 +42,8 @@ public struct VolumeTail: Sendable {
         if isClosed { throw .closed(volume.id) }
         let data = generation.data
         let snapshot = DataSnapshot(data, length: end)
-        guard latest > newest || place?.offset ?? end < end else {
+        let isBeforeEnd = place.map { $0.offset < end } ?? false
+        guard latest > newest || isBeforeEnd else {
             return Batch(data: snapshot, records: [], isLast: true)
         }
         var known = place.flatMap { $0.revision == snapshot.revision ? $0.offset : nil }
@@ -63,7 +64,7 @@ public struct VolumeTail: Sendable {
                 return record.offset..<record.end
             case .damage(let damage):
                 if damage.record?.verifiedFrame == nil,
-                    following?.offset ?? 0 < damage.range.upperBound
+                    (following?.offset ?? 0) < damage.range.upperBound
                 {
                     following = try firstRecord(of: data, in: damage.range.upperBound..<end)
                 }

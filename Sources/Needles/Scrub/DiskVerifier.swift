@@ -169,7 +169,7 @@ struct DiskVerifier {
         var missing = deleted
         while !missing.isEmpty, let step = try cursor.next() {
             guard case .record(let record) = step, record.isDelete,
-                missing[record.header.id] ?? .max <= record.offset
+                (missing[record.header.id] ?? .max) <= record.offset
             else { continue }
             missing[record.header.id] = nil
         }

@@ -208,7 +208,7 @@ package final class Scrubber: Sendable {
                 }
                 // Times saved while the clock was ahead must not postpone the next pass.
                 scrub.firstSeen = min(scrub.firstSeen ?? saved?.firstSeen ?? now, now)
-                if scrub.completed ?? 0 > now + period / 10 { scrub.completed = nil }
+                if (scrub.completed ?? 0) > now + period / 10 { scrub.completed = nil }
                 if scrub != before { volume.changeSignal.raise() }
             }
             note(volume, &state)

@@ -38,7 +38,7 @@ final class SpaceGate: Sendable {
             ?? "=\(floor)"
         return text.withLock { text in
             let wasLow = text != nil
-            let low = free < least || wasLow && free < enough
+            let low = free < least || (wasLow && free < enough)
             text =
                 low
                 ? "disk of \(path) has \(shown(free)) free, below \(names.freeSpaceFloor)"

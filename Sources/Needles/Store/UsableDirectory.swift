@@ -45,9 +45,10 @@ struct UsableDirectory {
     private static func holdsData(_ name: String) -> Bool {
         let isNumbered = name.suffix(2).allSatisfy(\.isNumber)
         return name.hasSuffix(".dat")
-            || isNumbered && [".s", ".ec"].contains { name.dropLast(2).hasSuffix($0) }
+            || (isNumbered && [".s", ".ec"].contains { name.dropLast(2).hasSuffix($0) })
     }
 
+    /// Locks a read-only directory, in which no lock file can be created.
     private static func lock(readOnly directory: String) throws(NeedleError) -> DirectoryLock {
         let file = directory + "/volume.lock"
         do throws(DirectoryLock.Failure) {
@@ -83,6 +84,7 @@ struct UsableDirectory {
         return uuid
     }
 
+    /// Returns a random UUID of version 4, in its text form.
     private static func randomUUID() -> String {
         var bytes = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
         bytes[6] = bytes[6] & 0x0f | 0x40

@@ -12,8 +12,9 @@ final class VolumeChanges: Sendable {
         var feeds: [(directory: Int?, ids: Set<VolumeID>)] = []
 
         mutating func add(_ id: VolumeID, in directory: Int) {
-            for number in feeds.indices where feeds[number].directory ?? directory == directory {
-                feeds[number].ids.insert(id)
+            for number in feeds.indices {
+                let watched = feeds[number].directory
+                if watched == nil || watched == directory { feeds[number].ids.insert(id) }
             }
         }
     }

@@ -53,7 +53,7 @@ extension DataFile {
 
     /// Returns the offset from which records may be newer than `time`.
     func firstRecord(after time: UInt64) -> UInt64 {
-        time >= thin?.table.header.lastAppend ?? 0 ? firstLocalRecord : superBlock.firstRecord
+        time >= (thin?.table.header.lastAppend ?? 0) ? firstLocalRecord : superBlock.firstRecord
     }
 
     /// Returns the table's row for an entry in the base.

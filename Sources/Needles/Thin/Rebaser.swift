@@ -285,7 +285,7 @@ final class Rebaser {
             let next = entry.offset + view.length(size: entry.size)
             let fits =
                 entry.offset <= end + Self.bridgedBytes
-                && next - start <= view.thin?.base.piece ?? 0
+                && next - start <= (view.thin?.base.piece ?? 0)
             guard fits || end == start else { break }
             end = next
         }
@@ -316,7 +316,7 @@ final class Rebaser {
                     page = try pages.next(read) ?? []
                     place = 0
                 }
-                guard place < page.count, case let file = page[place], file.key <= key ?? .max
+                guard place < page.count, case let file = page[place], file.key <= (key ?? .max)
                 else { return nil }
                 place += 1
                 guard file.entry.summary != nil else { throw volume.resetDigest() }
@@ -334,7 +334,7 @@ final class Rebaser {
                     keepsBase
                     ? entry?.offset == row.offset && entry?.isDeleted == false
                     : keepsRow(row, entry, base.encoding)
-                guard !isKept, entry?.offset ?? 0 < end else { return }
+                guard !isKept, (entry?.offset ?? 0) < end else { return }
                 guard let entry, !entry.isDeleted else { return try body(.delete(row, entry)) }
                 try body(.copy((row.key, entry), row))
             }

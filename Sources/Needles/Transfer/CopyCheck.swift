@@ -89,7 +89,7 @@ struct CopyCheck {
         let length = try disk { () throws(DiskError) in try data.file.length() }
         try data.thin?.repairTable(paths: paths, on: target)
         // A source that has lost all its files must still pass on the record of that loss.
-        let hasLoss = origin.gaps?.bytes ?? 0 > 0
+        let hasLoss = (origin.gaps?.bytes ?? 0) > 0
         guard
             let rows = try LegacyIndex(
                 received: rows, data: data, length: length, mayBeEmpty: hasLoss)
@@ -146,10 +146,10 @@ struct CopyCheck {
             // releases omitted damaged records when they rebuilt an index, so trust the scan if the
             // source may run one of those releases.
             let wasSkipped =
-                !isAuthoritative && live == scan.verified[row.key] && live ?? 0 > row.offset
+                !isAuthoritative && live == scan.verified[row.key] && (live ?? 0) > row.offset
             // A rebuild may find a deleted file in damage where the scan has found nothing.
             let isDisputed =
-                scan.disputed[row.key] != nil || found == nil && row.offset < scan.damageEnd
+                scan.disputed[row.key] != nil || (found == nil && row.offset < scan.damageEnd)
             let agrees = live == (row.isDelete ? nil : row.offset) && !isDisputed
             if !agrees, !wasSkipped, !scan.newer.contains(row.key) {
                 differing[row.key] = row
@@ -160,7 +160,7 @@ struct CopyCheck {
         for (key, row) in differing.sorted(by: { $0.key < $1.key }) {
             if !row.isDelete {
                 let entry = IndexEntry(offset: row.offset, size: UInt32(row.size))
-                try restore(key, entry, isOverridden: scan.disputed[key] ?? 0 > row.offset)
+                try restore(key, entry, isOverridden: (scan.disputed[key] ?? 0) > row.offset)
             } else {
                 var cookie = Record.replayedCookie
                 if let entry = try builder.entry(key), let header = try data.header(key, entry) {

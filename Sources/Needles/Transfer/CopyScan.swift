@@ -84,7 +84,7 @@ struct CopyScan {
             }
             switch step {
             case nil: return
-            case .record(let record) where record.doubt == nil || end >= indexed && !isExact:
+            case .record(let record) where record.doubt == nil || (end >= indexed && !isExact):
                 if isAfterUnknownDamage, record.isDelete, record.metaCRC != .own {
                     // A rebuild has no boundaries, and may take a delete without a metadata CRC for
                     // more damage.

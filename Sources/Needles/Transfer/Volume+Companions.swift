@@ -80,7 +80,7 @@ extension Volume {
     private func companionPath(_ ending: String) -> String? {
         let letters = ending.dropFirst()
         guard ending.hasPrefix("."), (1...32).contains(letters.utf8.count),
-            letters.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 || $0 >= 0x61 && $0 <= 0x7a }),
+            letters.utf8.allSatisfy({ (0x30...0x39).contains($0) || (0x61...0x7a).contains($0) }),
             !Volume.reservedExtensions.contains(String(letters))
         else { return nil }
         return "\(paths.directory)/\(paths.name)\(ending)"

@@ -73,7 +73,7 @@ public struct DataSnapshot: Sendable {
                 guard start >= ReadProbe.sector, ReadProbe.isReadable(file) else { throw error }
                 sector = try? readBuffer(file, at: start, count: size)
             }
-            guard sector?.readableBytes ?? size == size else { throw error }
+            guard sector == nil || sector?.readableBytes == size else { throw error }
             bytes +=
                 sector.map { Array($0.readableBytesView) }
                 ?? Array(repeating: UncachedFile.filler, count: size)

@@ -424,7 +424,7 @@ struct CommitBatch: ~Copyable {
     mutating func finish() {
         flush()
         let isChanged = position > start
-        if failure == nil, isChanged && mustSync || mustSyncEarlierWrites {
+        if failure == nil, (isChanged && mustSync) || mustSyncEarlierWrites {
             // The last space of a full disk is for the deletes of all its volumes.
             if isChanged, !volume.isLowOnSpace {
                 data.preallocation.extend(

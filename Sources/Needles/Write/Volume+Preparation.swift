@@ -88,7 +88,7 @@ extension Volume {
             declared: nil)
         var special = Set<NeedleKey>()
         try legacy?.forEachRow { (row) throws(NeedleError) in
-            if row.size == 0 || row.offset == 0 || row.isDelete && row.offset >= end {
+            if row.size == 0 || row.offset == 0 || (row.isDelete && row.offset >= end) {
                 special.insert(row.key)
             } else {
                 special.remove(row.key)

@@ -49,10 +49,10 @@ public struct AccessPolicy: Sendable {
     ) -> Bool {
         switch permission {
         case .anyone, .read: true
-        case .write: writeTokens.isRequired && !hasWhiteList || admits(caller)
+        case .write: (writeTokens.isRequired && !hasWhiteList) || admits(caller)
         case .admin: admits(caller)
         case .peer: admits(caller) || isMaster()
-        case .assign: admits(caller) || caller.isForwarded && isMaster()
+        case .assign: admits(caller) || (caller.isForwarded && isMaster())
         case .join: admits(caller) || isOwn(caller.address) || isMaster()
         }
     }
@@ -92,7 +92,7 @@ public struct AccessPolicy: Sendable {
 
     /// Returns whether `address` belongs to this machine.
     public func isOwn(_ address: String) -> Bool {
-        address == "127.0.0.1" || address == "::1" || address == ownAddress && !address.isEmpty
+        address == "127.0.0.1" || address == "::1" || (address == ownAddress && !address.isEmpty)
             || InterfaceAddresses.contains(address)
     }
 }

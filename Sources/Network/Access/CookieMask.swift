@@ -66,6 +66,6 @@ package enum CookieMask {
     private static func isDigit(_ byte: UInt8) -> Bool { byte >= 0x30 && byte <= 0x39 }
 
     private static func isHexDigit(_ byte: UInt8) -> Bool {
-        isDigit(byte) || byte | 0x20 >= 0x61 && byte | 0x20 <= 0x66
+        isDigit(byte) || (byte | 0x20 >= 0x61 && byte | 0x20 <= 0x66)
     }
 }

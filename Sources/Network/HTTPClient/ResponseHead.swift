@@ -74,7 +74,8 @@ public struct ResponseHead: Sendable {
         while let line = HeaderLine(bytes.extracting(0..<section.upperBound), from: start) {
             start = line.next
             if line.isNamed("content-length", bytes) {
-                guard let value = HeaderLine.number(bytes, line.value), length ?? value == value
+                guard let value = HeaderLine.number(bytes, line.value),
+                    length == nil || length == value
                 else { throw MalformedResponse("content length") }
                 length = value
             } else if line.isNamed("transfer-encoding", bytes) {

@@ -134,7 +134,7 @@ final class AccessRecorder {
     mutating func write(path: Span<UInt8>) {
         for index in path.indices {
             let byte = path[index]
-            if (0x23..<0x7f).contains(byte) && byte != 0x5c || byte == 0x21 {
+            if ((0x23..<0x7f).contains(byte) && byte != 0x5c) || byte == 0x21 {
                 write(byte: byte)
             } else {
                 PercentEncoding.escape(byte) { write(byte: $0) }

@@ -89,10 +89,11 @@ extension ConnectionHandler {
         }
         lastProgress = shared.clock
         settleBody()
-        if shared.isDraining || hasInputEnded && pending.readableBytes == 0 { keepAlive = false }
+        if shared.isDraining || (hasInputEnded && pending.readableBytes == 0) { keepAlive = false }
         return true
     }
 
+    /// Writes only the head, for a HEAD request or a status that has no body.
     private func respondWithoutBody(
         _ status: HTTPStatus, _ body: ResponseBody, _ headers: (inout HeaderWriter) -> Void
     ) {
@@ -105,6 +106,9 @@ extension ConnectionHandler {
         finishOutput()
     }
 
+    /// Writes a response whose body is in memory.
+    ///
+    /// A small body is copied behind the head, and a large one is sent in segments.
     private func respond(
         _ status: HTTPStatus, _ bytes: ByteBuffer, _ headers: (inout HeaderWriter) -> Void
     ) {
@@ -137,6 +141,7 @@ extension ConnectionHandler {
         }
     }
 
+    /// Starts to send a body segment by segment.
     private func start(_ content: PumpContent) {
         if !isKernelQueueLimited {
             isKernelQueueLimited = true
@@ -176,6 +181,7 @@ extension ConnectionHandler {
         process()
     }
 
+    /// Prepares to read the next request, or closes the connection if it is not kept alive.
     func nextRequest() {
         guard keepAlive else { return closeAfterWrites() }
         phase = .head

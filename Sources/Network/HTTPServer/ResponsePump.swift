@@ -4,10 +4,14 @@ import Sockets
 
 /// The unsent part of the body that a ``ResponsePump`` sends.
 enum PumpContent {
+    /// A body that is in memory.
     case bytes(ByteBuffer)
+    /// A body that a source produces piece by piece; `remaining` is `nil` if its length is unknown.
     case stream(any BodySource, remaining: UInt64?, isChunked: Bool)
+    /// A body that consists of ranges of files.
     case slices(any FileSource, remaining: UInt64)
 
+    /// Tells the body's source that nothing more will be read from it.
     func release() {
         switch self {
         case .bytes: break
@@ -85,7 +89,7 @@ final class ResponsePump {
         case .failure(let error):
             fail("\(error)")
         case .success(.none):
-            guard remaining ?? 0 == 0 else { return fail("body shorter than announced") }
+            guard (remaining ?? 0) == 0 else { return fail("body shorter than announced") }
             if isChunked { handler.output.writeStaticString("0\r\n\r\n") }
             if isChunked { writeThen { self.finish() } } else { finish() }
         case .success(.some(let piece)):
@@ -118,6 +122,7 @@ final class ResponsePump {
         }
     }
 
+    /// Writes one piece with the framing of chunked transfer encoding.
     private func writeChunk(_ piece: ByteBuffer) {
         handler.output.writeString(String(piece.readableBytes, radix: 16))
         handler.output.writeStaticString("\r\n")

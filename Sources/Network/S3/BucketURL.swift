@@ -12,15 +12,18 @@ package struct BucketURL: Sendable, Equatable, CustomStringConvertible {
         let form =
             /(?i)(https?):\/\/([a-z0-9._-]+|\[[0-9a-f:.]+\])(:[0-9]+)?(\/[a-z0-9][a-z0-9._-]*)?\/?/
         guard text.allSatisfy(\.isASCII), let match = text.wholeMatch(of: form) else { return nil }
-        let isSecure = match.1.count == 5
-        guard let server = HostPort(match.2.lowercased() + (match.3 ?? (isSecure ? ":443" : ":80")))
+        let (_, scheme, host, port, bucket) = match.output
+        let isSecure = scheme.count == "https".count
+        guard let server = HostPort(host.lowercased() + (port ?? (isSecure ? ":443" : ":80")))
         else { return nil }
         self.isSecure = isSecure
         self.server = server
-        path = String(match.4 ?? "")
+        path = String(bucket ?? "")
     }
 
-    /// The `Host` header, without a default port, because proxies drop that and so break the signature.
+    /// The value of the `Host` header.
+    ///
+    /// A default port is omitted, because proxies drop it, which would break the signature.
     var host: String {
         let usual = isSecure ? ":443" : ":80"
         return String("\(server)".dropLast("\(server)".hasSuffix(usual) ? usual.count : 0))

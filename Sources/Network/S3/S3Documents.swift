@@ -1,9 +1,12 @@
 import Model
 
-/// Finds elements in the flat XML that stores answer with.
+/// A part of an XML document from an object store.
+///
+/// The documents are simple enough that elements can be found by their tags, without an XML parser.
 private struct Element {
     let bytes: ArraySlice<UInt8>
 
+    /// Returns the contents of all elements with this name, at any depth.
     func all(_ name: String) -> [Element] {
         let open = Array("<\(name)>".utf8)
         let close = Array("</\(name)>".utf8)
@@ -18,8 +21,10 @@ private struct Element {
         return found
     }
 
+    /// The text of the first element with this name.
     subscript(name: String) -> String? { all(name).first?.text }
 
+    /// The content, with references such as `&amp;` and `&#43;` decoded.
     private var text: String {
         let text = String(decoding: bytes, as: UTF8.self)
         guard bytes.contains(UInt8(ascii: "&")) else { return text }
@@ -27,19 +32,25 @@ private struct Element {
             let named: [Substring: String] = [
                 "amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'",
             ]
-            let number = UInt32(match.2, radix: match.1 == "#x" ? 16 : 10).flatMap(
+            let (reference, numberPrefix, name) = match.output
+            let number = UInt32(name, radix: numberPrefix == "#x" ? 16 : 10).flatMap(
                 UnicodeScalar.init)
-            return (match.1 == nil ? named[match.2] : number.map(String.init)) ?? String(match.0)
+            return (numberPrefix == nil ? named[name] : number.map(String.init))
+                ?? String(reference)
         }
     }
 }
 
-/// One answer to ListObjectsV2.
+/// One page of a bucket's listing, as ListObjectsV2 returns it.
 struct ListingPage {
     private(set) var objects: [ListedObject] = []
+    /// The token that asks for the next page, or `nil` on the last one.
     private(set) var continuation: String?
 
-    /// Returns `nil` for any other document, which must not pass for an empty bucket.
+    /// Parses a page.
+    ///
+    /// Returns `nil` for a cut-off or different document, which must not be mistaken for an empty
+    /// bucket.
     init?(_ body: [UInt8]) {
         let document = Element(bytes: body[...])
         guard body.suffix(64).contains(Array("</ListBucketResult>".utf8)) else { return nil }
@@ -77,12 +88,14 @@ extension ObjectError {
             case (401, _), (403, _): "check the keys in [tier], and their rights"
             default: nil
             }
-        let isMissing = status == 404 && code == "NoSuchKey" || status == 416
-        let mayPass =
-            status >= 500 && status != 507 || status == 408 || status == 429
-            || code == "RequestTimeout"
+        // Status 416 means that the object ends before the requested range.
+        let isMissing = (status == 404 && code == "NoSuchKey") || status == 416
+        // Status 507 means that the store is full, which a retry does not change.
+        let isServerFault = status >= 500 && status != 507
+        let isTemporary =
+            isServerFault || status == 408 || status == 429 || code == "RequestTimeout"
         self.init(
-            isMissing ? .missing : mayPass ? .unavailable : .refused,
+            isMissing ? .missing : isTemporary ? .unavailable : .refused,
             "\(url) answered \(status)" + (code.map { " \($0)" } ?? "")
                 + (advice.map { ": \($0)" } ?? ""))
     }

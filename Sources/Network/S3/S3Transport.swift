@@ -8,17 +8,22 @@ import Synchronization
 
 /// Sends signed requests with the current settings, and decides how long to keep trying.
 final class S3Transport: Sendable {
+    /// The limits for the attempts of one request.
     struct Patience {
-        /// For a request that a client may be waiting for.
+        /// The limits for a request that a client may be waiting for.
         static let brief = Patience(
             tries: 3, total: .seconds(10), silence: .seconds(5), transfer: .seconds(120))
-        /// For a part of an upload, whose failure wastes all earlier parts.
+        /// The limits for a part of an upload, whose failure wastes all earlier parts.
         static let long = Patience(
             tries: .max, total: .seconds(300), silence: .seconds(60), transfer: .seconds(3600))
 
         let tries: Int
-        /// The time after which no attempt begins, and the limits of one without and with progress.
-        let total, silence, transfer: Duration
+        /// The time after which no further attempt begins.
+        let total: Duration
+        /// How long one attempt may go without progress.
+        let silence: Duration
+        /// How long one attempt may take altogether.
+        let transfer: Duration
     }
 
     /// The number of requests that may wait for a store which has stopped answering.
@@ -31,13 +36,17 @@ final class S3Transport: Sendable {
         var client: HTTPClient?
         var traffic = ObjectTraffic()
         var isClosed = false
+        /// The number of requests in progress.
         var waiting = 0
         var answeredAt: ContinuousClock.Instant?
-        /// The last failure, if the store has given no answer to any request since that one began.
+        /// The error of a slow attempt, if the store has answered nothing since that attempt began.
+        ///
+        /// While it is set, requests beyond `probeLimit` fail with it at once.
         var silence: ObjectError?
     }
 
-    /// An endpoint of its own keeps the cluster's certificates from the store.
+    /// The client has its own TLS endpoint, so that it never shows the cluster's certificates to
+    /// the store.
     private let tls = TLSEndpoint("tier_client", .client)
     private let state = Mutex(State())
 
@@ -56,7 +65,9 @@ final class S3Transport: Sendable {
 
     func close() { state.withLock { $0.isClosed = true } }
 
-    /// Repeats a request until `accept` takes its successful response.
+    /// Sends a request, and retries it while the store is unavailable.
+    ///
+    /// `accept` converts a successful response, or throws if it is not what was asked for.
     func send<Value>(
         _ request: S3Request, _ patience: Patience = .brief, isCancelled: () -> Bool = { false },
         accept: (BlockingCall.Response, BucketURL) throws(ObjectError) -> Value
@@ -88,6 +99,7 @@ final class S3Transport: Sendable {
         }
     }
 
+    /// Signs and sends a request once, and returns the response with the bucket that it came from.
     private func attempt(_ request: S3Request, _ patience: Patience, isOver: () -> Bool)
         throws(ObjectError) -> (BlockingCall.Response, BucketURL)
     {
@@ -123,8 +135,12 @@ final class S3Transport: Sendable {
             return (response, url)
         } catch {
             let failure = ObjectError(.unavailable, "the object store failed: \(error)")
+            // A quick failure, such as a refused connection, ties up no threads.
             if ContinuousClock.now - began > .seconds(2) {
-                state.withLock { if $0.answeredAt ?? began <= began { $0.silence = failure } }
+                state.withLock { state in
+                    let hasAnsweredSince = state.answeredAt.map { $0 > began } ?? false
+                    if !hasAnsweredSince { state.silence = failure }
+                }
             }
             throw failure
         }

@@ -63,7 +63,7 @@ extension OfflineStatus.Contents {
 extension LogImage {
     /// The latest membership, and the index of the entry or snapshot that set it.
     var newestMembership: (Membership, LogIndex) {
-        for entry in entries.reversed() where entry.index > snapshot?.index ?? 0 {
+        for entry in entries.reversed() where entry.index > (snapshot?.index ?? 0) {
             if let members = Contents.members(entry) { return (members, entry.index) }
         }
         return (snapshot?.membership ?? Membership(), snapshot?.index ?? 0)

@@ -1,17 +1,19 @@
 import Glibc
 import Model
 
-/// Reads a base from its shards, and computes the pages that are missing or damaged.
+/// Reads an encoded volume's base from its shards, and computes the pages that are missing or
+/// damaged.
 ///
-/// Each page is computed from the same page of other shards, so any number of shards may be
-/// damaged in different places.
+/// Each page is computed from the same page of other shards, so any number of shards may be damaged
+/// in different places. A run is a range of consecutive pages of one shard, and a stripe is the
+/// same range of all shards.
 package struct ShardReader {
     private let format: ShardFormat
     private let source: any PageSource
     /// The number of bytes that had to be computed.
     package private(set) var reconstructedBytes = 0
 
-    /// The sum that gets the pages which ``read(into:at:)`` fetches.
+    /// If set, this sum gets every intact page that ``read(into:at:)`` fetches.
     package var parity: ParitySum?
 
     package init(_ format: ShardFormat, from source: any PageSource) {
@@ -50,17 +52,23 @@ package struct ShardReader {
         }
     }
 
-    /// Computes as many of the runs that are not intact as one window allows.
+    /// Computes the next runs that are missing or damaged, as many as one batch of requests allows.
     private mutating func computeNext(
         _ requests: ArraySlice<PageRequest>, _ runs: ArraySlice<PageRun?>
     ) throws(ShardReadError) -> [[UInt8]] {
         let lacking = zip(requests, runs).filter { $1?.isIntact != true }
             .prefix(max(1, PageRequest.windowRuns / ratio.data))
         let stripes = lacking.map { Stripe(ratio, pages: $0.pages, wanted: [$0.shard], runs: [$1]) }
-        return zip(lacking, try complete(stripes)).map { $1[$0.0.shard] }
+        return zip(lacking, try complete(stripes)).map { entry, pieces in
+            let (request, _) = entry
+            return pieces[request.shard]
+        }
     }
 
-    /// Returns the intact pages of several distinct shards, by run and then by shard number.
+    /// Returns the right pages of the `wanted` shards, and computes those that are missing or
+    /// damaged.
+    ///
+    /// The result is indexed by run, and then by shard number. `wanted` must not repeat a shard.
     package mutating func restore(
         _ wanted: [Int], runs: [Range<Int>]
     ) throws(ShardReadError) -> [[[UInt8]]] {
@@ -92,13 +100,13 @@ package struct ShardReader {
         }
     }
 
-    /// Returns the pages by run, and then in the order of `shards`.
+    /// Fetches pages, and returns them indexed by run, and then in the order of `shards`.
     private func fetch(_ shards: [Int], _ runs: [Range<Int>]) -> [[PageRun?]] {
         let found = source.fetch(PageRequest.all(runs, of: shards))
         return runs.indices.map { Array(found[($0 * shards.count)...].prefix(shards.count)) }
     }
 
-    /// Returns one batch of the runs that hold a range of the base.
+    /// Returns the requests for a range of the base, or for as much of it as one batch allows.
     private func requests(at offset: UInt64, length: Int) -> [PageRequest] {
         let size = format.pageSize
         var requests: [PageRequest] = []
@@ -114,7 +122,8 @@ package struct ShardReader {
         return requests
     }
 
-    /// Copies the content of pages, as much as fits, and returns the number of bytes.
+    /// Copies the content of stored pages without their checksums, and returns how many bytes
+    /// fitted.
     private func unpack(
         _ bytes: [UInt8], from start: Int, into buffer: UnsafeMutableRawBufferPointer
     ) -> Int {
@@ -133,9 +142,9 @@ package struct ShardReader {
         }
     }
 
-    /// Computes the content that the wanted shards lack, but not its checksums.
+    /// Computes the content that the wanted shards of each stripe lack, but not its checksums.
     ///
-    /// The stripes share their round trips.
+    /// The requests of all stripes are sent together, which saves round trips.
     private mutating func complete(_ stripes: consuming [Stripe]) throws(ShardReadError)
         -> [[[UInt8]]]
     {

@@ -229,7 +229,7 @@ extension Command {
         // SeaweedFS's shell joins the words of a command with a dot, as in `volume.list`.
         let deeper = commands.flatMap { parent in
             parent.commands.filter {
-                $0.name == word && $0.original == nil || "\(parent.name).\($0.name)" == word
+                ($0.name == word && $0.original == nil) || "\(parent.name).\($0.name)" == word
             }.map { "\"\(parent.name) \($0.name)\"" }
         }
         let hint =

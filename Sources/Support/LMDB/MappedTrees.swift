@@ -119,7 +119,7 @@ struct MappedTrees: Sendable {
         guard let bytes = unsafe UnsafeRawPointer(bitPattern: address), let wanted = key.baseAddress
         else { return false }
         let order = unsafe memcmp(bytes, wanted, min(count, key.count))
-        return order < 0 || order == 0 && count <= key.count
+        return order < 0 || (order == 0 && count <= key.count)
     }
 
     /// Returns the address of the leaf page for a key, or 0 if the tree is empty.

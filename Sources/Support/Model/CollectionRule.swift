@@ -119,7 +119,7 @@ package struct CollectionRule: Sendable, Hashable {
                     + "bytes without / \\, control characters and a leading dot, and * only at the "
                     + "end, as in logs-*")
         }
-        guard ttl == nil || !isPattern && !prefix.isEmpty else {
+        guard ttl == nil || (!isPattern && !prefix.isEmpty) else {
             throw RuleError(
                 "ttl needs a single, named collection, because it would also delete files that "
                     + "nobody had in mind, such as a filer's logs")

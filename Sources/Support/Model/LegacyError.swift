@@ -77,7 +77,7 @@ package enum LegacyError {
         report.hasPrefix("not used") || report.contains("not served")
             || report.contains("is unavailable")
             // Release 0.1 uses this phrase for a volume that it cannot open.
-            || report.contains("cannot be used") && ProblemPlace.isVolumes(place)
+            || (report.contains("cannot be used") && ProblemPlace.isVolumes(place))
     }
 
     /// Returns the report of a directory without its trailing list of missing volumes.

@@ -77,7 +77,7 @@ public enum OwnAddresses {
     /// `host` is replaced if it is loopback, or an IPv4 address that this machine does not have.
     /// The replacement is the first of ``all``, or loopback if there is no network.
     public static func replacement(for host: String) -> String? {
-        let isNumber = host.utf8.allSatisfy { $0 == 0x2e || $0 >= 0x30 && $0 <= 0x39 }
+        let isNumber = host.utf8.allSatisfy { $0 == 0x2e || ($0 >= 0x30 && $0 <= 0x39) }
         guard isNumber || host == "localhost" else { return nil }
         let all = all
         if all.contains(where: { $0.address == host }) { return nil }

@@ -7,8 +7,10 @@ package enum RecordChecksum {
     package static let emptyFile: [UInt8] = [
         0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0,
     ]
-    /// The checksum and size field of an empty file's record, whose only field is the flags.
+    /// The checksum of an empty file's record.
     package static let ofEmptyFile = unsafe CRC32C.checksum(emptyFile.span.bytes)
+    /// The size field of an empty file's record, which covers the data's length, the data and the
+    /// flags.
     package static let emptyFileSize = UInt32(4 + emptyFile.count + 1)
 
     /// Returns the checksum in the form that SeaweedFS stored before release 3.09.
@@ -21,6 +23,6 @@ package enum RecordChecksum {
 
     /// Returns whether a record with this size field and checksum stores an empty file.
     package static func isEmptyFile(size: UInt32, checksum: UInt32) -> Bool {
-        size == 0 || size == emptyFileSize && isSame(checksum, ofEmptyFile)
+        size == 0 || (size == emptyFileSize && isSame(checksum, ofEmptyFile))
     }
 }

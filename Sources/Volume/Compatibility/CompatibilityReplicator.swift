@@ -107,12 +107,8 @@ package final class CompatibilityReplicator: Sendable {
         let id = mutation.id
         Task {
             let checksum = try? await directories[volume].disk.run { () -> UInt32? in
-                guard
-                    try volume.cookie(of: id.key, acceptsOutdated: true)?.cookie ?? id.cookie
-                        == id.cookie
-                else {
-                    return nil
-                }
+                let storedCookie = try volume.cookie(of: id.key, acceptsOutdated: true)?.cookie
+                guard storedCookie == nil || storedCookie == id.cookie else { return nil }
                 try volume.reconcile([
                     .write(id.key, cookie: id.cookie, content: content, appendTime: appendTime)
                 ])

@@ -32,10 +32,9 @@ extension HintLog {
                 return nil
             }
             let file = state.file
-            let mustRewrite =
-                file.isBehind
-                || file.records > HintLog.rewriteRecords
-                    && file.records > 4 * state.hints.count
+            let isBloated =
+                file.records > HintLog.rewriteRecords && file.records > 4 * state.hints.count
+            let mustRewrite = file.isBehind || isBloated
             defer {
                 state.changes = []
                 state.waiting = []

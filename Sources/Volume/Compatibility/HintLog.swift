@@ -170,7 +170,7 @@ package final class HintLog: Sendable {
                     "too many pending hints (\(HintLog.hintLimit)): check that all volume servers are "
                         + "up")
             }
-            guard state.leading[ref]?.count ?? 0 < HintLog.waiterLimit else {
+            guard (state.leading[ref]?.count ?? 0) < HintLog.waiterLimit else {
                 return .refused(
                     "too many changes are waiting for this file (\(HintLog.waiterLimit)): try again"
                 )

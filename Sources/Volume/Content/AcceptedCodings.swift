@@ -42,7 +42,7 @@ struct AcceptedCodings: Sendable, Equatable {
         acceptsIdentity = (plain ?? others ?? 1) > 0
         // A wildcard alone selects `identity`, which every client can read.
         let quality = gzip ?? (acceptsIdentity ? 0 : others ?? 0)
-        acceptsGzip = quality > 0 && (!acceptsIdentity || quality >= plain ?? 0)
+        acceptsGzip = quality > 0 && (!acceptsIdentity || quality >= (plain ?? 0))
     }
 
     /// Parses a weight such as `;q=0.5` into thousandths; a missing or invalid weight is 1000.

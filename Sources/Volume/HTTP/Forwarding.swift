@@ -21,7 +21,7 @@ extension LocationCache {
     /// sender may not know that yet.
     func mayForward(_ request: HTTPRequest, for volume: VolumeID) -> Bool {
         !request.isFromServer
-            || hasLeft(volume) && Forwarding.hops(in: request.query) < Forwarding.hopLimit
+            || (hasLeft(volume) && Forwarding.hops(in: request.query) < Forwarding.hopLimit)
     }
 }
 

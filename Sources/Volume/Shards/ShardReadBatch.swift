@@ -21,6 +21,7 @@ package struct ShardReadBatch: Sendable {
     private let encoding: EncodingID
     private var pages = 0
 
+    /// Creates an empty batch for the server and the encoding of `fetch`.
     private init(like fetch: ShardFetch) {
         server = fetch.server
         encoding = fetch.read.encoding.id
@@ -82,7 +83,7 @@ extension VolumeServerPb_ReadShardsRequest {
             runs.count <= ShardRatio.totalLimit,
             runs.reduce(0, { $0 + Int($1.pageCount) }) <= ShardReadBatch.pageLimit,
             runs.allSatisfy({
-                $0.firstPage <= encoding.shardSize && $0.number < encoding.ratio?.total ?? 0
+                $0.firstPage <= encoding.shardSize && $0.number < (encoding.ratio?.total ?? 0)
             })
         else {
             throw RPCError(

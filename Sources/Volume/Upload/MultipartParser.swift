@@ -175,7 +175,7 @@ extension MultipartParser {
         while case let end = bytes.position(of: 0x0a, in: scanned..<bytes.count), end < bytes.count
         {
             guard end < MultipartParser.headersLimit else { throw .headersTooLong }
-            let isEmpty = end == scanned || end == scanned + 1 && bytes[scanned] == 0x0d
+            let isEmpty = end == scanned || (end == scanned + 1 && bytes[scanned] == 0x0d)
             scanned = isEmpty ? 0 : end + 1
             if isEmpty { return input.readSlice(length: end + 1).map(MultipartHeaders.init) }
         }
@@ -185,7 +185,8 @@ extension MultipartParser {
 
     /// Returns whether a boundary is next, making the part empty, or `nil` if more input is needed.
     private func startsWithBoundary() -> Bool? {
-        guard input.getInteger(at: input.readerIndex, as: UInt8.self) ?? 0x2d == 0x2d else {
+        let nextByte = input.getInteger(at: input.readerIndex, as: UInt8.self)
+        guard nextByte == nil || nextByte == UInt8(ascii: "-") else {
             return false
         }
         let view = input.readableBytesView

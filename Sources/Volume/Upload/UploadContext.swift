@@ -133,7 +133,7 @@ final class PreparedUpload: Sendable {
     ) -> (size: UInt64, md5: String?) {
         if let digest = file.digest { return digest }
         guard case .bytes(let bytes) = file.body,
-            needsMD5 || file.headers.coding.isGzip && !isReplicate
+            needsMD5 || (file.headers.coding.isGzip && !isReplicate)
         else {
             // Skip decompressing a replicated write: only the server that responds to the client
             // needs the uncompressed size.

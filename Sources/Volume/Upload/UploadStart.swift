@@ -68,11 +68,12 @@ extension WriteHandler {
         let budget = budget(for: head, in: volume)
         let length = Int(clamping: request.contentLength ?? .max)
         let envelope = head.form == .raw ? 0 : UploadContext.formLimit
+        let fitsMemory =
+            length <= UploadContext.memoryLimit + envelope
+            || (length <= UploadContext.spareMemoryLimit + envelope
+                && length <= configuration.fileSizeLimit)
         let isWhole =
-            (length <= UploadContext.memoryLimit + envelope
-                || length <= UploadContext.spareMemoryLimit + envelope
-                    && length <= configuration.fileSizeLimit)
-            && head.limits == nil && budget.take(length, leaving: budget.headroom)
+            fitsMemory && head.limits == nil && budget.take(length, leaving: budget.headroom)
         let context = UploadContext(
             handler: self, request: request, exchange: exchange, head: head, volume: volume,
             reserved: isWhole ? length : 0)

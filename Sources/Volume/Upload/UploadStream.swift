@@ -158,7 +158,7 @@ extension UploadContext {
         let length = Int(file.body.length)
         let isSmall =
             length <= SpoolWriter.pieceBytes
-            || request.contentLength ?? .max <= UploadContext.memoryLimit
+            || (request.contentLength ?? .max) <= UploadContext.memoryLimit
         // A large file is copied from its spool piece by piece.
         let reserved = isSmall ? length : SpoolWriter.pieceBytes
         budget.reserve(reserved, on: exchange.loop) { [self] isGranted in

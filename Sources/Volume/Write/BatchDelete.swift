@@ -16,7 +16,7 @@ extension WriteHandler {
         let inputEnd = exchange.inputEnd
         Task {
             var json = JSONWriter(pretty: request.wantsPretty)
-            var results: [(String, UInt64, String?)] = []
+            var results: [BatchResult] = []
             for id in ids { results.append(await self.deleteOne(id, for: ChangeClient(inputEnd))) }
             json.array { json in
                 for (fid, size, error) in results {
@@ -34,9 +34,10 @@ extension WriteHandler {
         }
     }
 
-    private func deleteOne(_ text: String, for client: ChangeClient) async -> (
-        String, UInt64, String?
-    ) {
+    /// The outcome for one file of a batch; `size` is 0 if there is an error.
+    private typealias BatchResult = (fid: String, size: UInt64, error: String?)
+
+    private func deleteOne(_ text: String, for client: ChangeClient) async -> BatchResult {
         let id: FileID
         do {
             id = try FileID(text)
@@ -51,8 +52,8 @@ extension WriteHandler {
             // Refuse to delete a chunk manifest. An unreadable file does not count as one, so that
             // it can still be deleted.
             do {
-                let look = { @Sendable in try WriteHandler.manifest(id, volume) != nil }
-                if try await directories.readers(of: id.volume).run(look) {
+                let isManifest = { @Sendable in try WriteHandler.manifest(id, volume) != nil }
+                if try await directories.readers(of: id.volume).run(isManifest) {
                     return (text, 0, WriteHandler.manifestInBatch)
                 }
             } catch {

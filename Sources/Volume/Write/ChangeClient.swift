@@ -39,7 +39,7 @@ package struct ChangeClient: Sendable {
     var hasGivenUp: Bool {
         let waited = stopwatch.elapsed + (wasDelayed ? ChangeClient.grace : .zero)
         return waited > ChangeClient.limit
-            || waited >= ChangeClient.grace && inputEnd?.isReached == true
+            || (waited >= ChangeClient.grace && inputEnd?.isReached == true)
     }
 }
 

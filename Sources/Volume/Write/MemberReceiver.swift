@@ -12,6 +12,7 @@ extension WriteHandler {
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
         guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
         else { return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
+        // Only a write has fields. Any other request is a delete, or a check without a change.
         guard let length = request.withHeader(MemberMessage.fieldsHeader, MemberMessage.number)
         else {
             var mutation = Mutation(request.method == .delete ? .delete : .check, id)
@@ -24,7 +25,7 @@ extension WriteHandler {
             }
         }
         let refusal: String
-        if length > UInt64(MemberMessage.fieldLimit) || length > request.contentLength ?? 0 {
+        if length > UInt64(MemberMessage.fieldLimit) || length > (request.contentLength ?? 0) {
             refusal = "\(length) bytes of fields exceed the body or the limit"
         } else if (request.contentLength ?? 0) - length > configuration.fileSizeLimit {
             refusal = UploadError.tooLarge(limit: configuration.fileSizeLimit).description
@@ -35,6 +36,7 @@ extension WriteHandler {
         respondToMember(exchange, epoch: stamp.epoch, .failure(.local(.invalid(refusal))))
     }
 
+    /// Sends a member the outcome of its change, with the epoch in which it was made.
     fileprivate func respondToMember(
         _ exchange: Exchange, epoch: UInt64, _ outcome: Mutation.Outcome, status: HTTPStatus = 201
     ) {

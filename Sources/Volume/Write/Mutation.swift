@@ -159,7 +159,7 @@ package struct Mutation: Sendable {
         let checksum = content.checksum ?? content.body.checksum
         let length = content.body.length
         return { found in
-            found?.checksum == checksum && found?.length == length
+            (found?.checksum == checksum && found?.length == length)
                 || conditions.allowChange(of: found)
         }
     }

@@ -166,7 +166,7 @@ final class ReplicatedWrite: Change {
     }
 
     private var hasSpareMember: Bool {
-        volume.replication.copies > 2 && path.replicas.members(of: volume)?.count ?? 0 > 1
+        volume.replication.copies > 2 && (path.replicas.members(of: volume)?.count ?? 0) > 1
     }
 
     private func isFirstTry(_ stamp: ChangeStamp) -> Bool {

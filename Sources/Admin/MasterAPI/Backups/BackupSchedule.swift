@@ -2,10 +2,13 @@ import Model
 
 /// The recent runs of `weed backup` with one directory and one selection of volumes.
 ///
-/// Nobody declares a schedule. It is recognized by its regular runs, so that it can be missed when
-/// it stops, while a backup that was made once cannot. All times are Unix seconds on the leader.
+/// Operators do not declare schedules. The leader recognizes one by its regular runs, and then
+/// reports if they stop, which it does not for a backup that was made once. All times are Unix
+/// seconds on the leader.
 struct BackupSchedule: Codable, Sendable, Equatable {
-    /// What identifies a schedule; the host does not, because a container has a new one each time.
+    /// What identifies a schedule.
+    ///
+    /// The host is no part of it, because a container has a new host name each time.
     struct Name: Codable, Sendable, Equatable {
         var directory: String
         /// The selected ids as in `-volumeId`, and the selected collection.
@@ -31,7 +34,7 @@ struct BackupSchedule: Codable, Sendable, Equatable {
     }
 
     struct Run: Codable, Sendable, Equatable {
-        /// A random text, by which a repeated report is counted once.
+        /// A random id, by which a repeated report is counted only once.
         var id: String
         var host: String
         var started, ended: UInt64
@@ -40,23 +43,31 @@ struct BackupSchedule: Codable, Sendable, Equatable {
     }
 
     enum State: String {
-        case ok, failed, failing, stopped
+        case ok
+        /// The last run has failed, but that may be an exception.
+        case failed
+        /// Several runs have failed in a row.
+        case failing
+        /// A regular schedule has missed more than one run.
+        case stopped
 
         var needsAttention: Bool { self == .failing || self == .stopped }
     }
 
-    /// Runs that follow each other more closely count as one for the interval, as retries do.
+    /// Runs that start within this many seconds count as one for the interval, so that retries do
+    /// not shorten it.
     private static let shortestInterval: UInt64 = 50 * 60
-    /// The number of starts that are kept, which covers the weekend of a daily schedule.
+    /// The number of start times that are kept, which is enough to see the weekend's gap in a daily
+    /// schedule.
     private static let startLimit = 9
-    /// How long the failures of a backup without a schedule are reported.
+    /// For how many seconds the failure of a backup without regular runs is reported.
     private static let oneOffSeconds: UInt64 = 7 * 86_400
 
     let name: Name
     private(set) var last: Run
     /// When the last complete run began; the backup has every earlier change.
     private(set) var completeAt: UInt64?
-    /// The number of runs that have failed since then.
+    /// The number of runs that have failed since the last complete one.
     private(set) var failures: UInt32 = 0
     private var starts: [UInt64] = []
     /// Whether three runs have ever followed each other at similar intervals.
@@ -77,7 +88,7 @@ struct BackupSchedule: Codable, Sendable, Equatable {
     private mutating func count(_ run: Run) {
         failures = run.error == nil ? 0 : min(failures, .max - 1) + 1
         if run.error == nil { completeAt = run.started }
-        // A clock that was ahead must not hide the runs after its correction.
+        // Start times from a clock that was ahead would hide the runs after its correction.
         starts.removeAll { $0 > run.ended }
         if let previous = starts.last, run.started < previous + Self.shortestInterval { return }
         starts = (starts + [run.started]).suffix(Self.startLimit)
@@ -85,11 +96,13 @@ struct BackupSchedule: Codable, Sendable, Equatable {
         if recent.count == 2, recent[1] <= recent[0] + recent[0] / 2 { isRegular = true }
     }
 
+    /// The seconds between consecutive starts.
     private var gaps: [UInt64] { zip(starts, starts.dropFirst()).map { Self.age(of: $0, at: $1) } }
 
     /// The longest recent time between two runs; `nil` unless the runs are regular.
     var interval: UInt64? { isRegular ? gaps.max() : nil }
 
+    /// Returns the seconds from `time` to `now`, or 0 if `time` is later.
     static func age(of time: UInt64, at now: UInt64) -> UInt64 { now - min(now, time) }
 
     func state(at now: UInt64) -> State {

@@ -15,6 +15,7 @@ struct BackupSchedules: Codable, Sendable, Equatable {
         if let stored = try? JSONDecoder().decode(Self.self, from: Data(note)) { self = stored }
     }
 
+    /// The stored form, which is JSON, or empty if there are no schedules.
     var note: [UInt8] {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -25,7 +26,9 @@ struct BackupSchedules: Codable, Sendable, Equatable {
     var newest: BackupSchedule? {
         let complete = schedules.filter { $0.completeAt != nil }
         let whole = complete.filter(\.name.isWholeCluster)
-        return (whole.isEmpty ? complete : whole).max { $0.completeAt ?? 0 < $1.completeAt ?? 0 }
+        return (whole.isEmpty ? complete : whole).max {
+            ($0.completeAt ?? 0) < ($1.completeAt ?? 0)
+        }
     }
 
     /// Records a run, and drops the oldest one-off backups if there is no room.
@@ -49,6 +52,7 @@ struct BackupSchedules: Codable, Sendable, Equatable {
         }
     }
 
+    /// Removes a schedule, or throws an error that lists the known ones.
     mutating func forget(_ name: BackupSchedule.Name) throws(Refusal) {
         guard schedules.contains(where: { $0.name == name }) else {
             let known = schedules.isEmpty ? "none" : schedules.map(\.name.flags).listed(Self.limit)

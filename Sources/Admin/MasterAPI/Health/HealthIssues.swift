@@ -164,7 +164,7 @@ struct HealthIssues {
                         + "-master=\(core.advertised.shellWord)`, then start it with an empty `-mdir`."
                 )
             }
-            if row.isStalled || row.isLeader && view.raftStatus.timing.isDiskStalled {
+            if row.isStalled || (row.isLeader && view.raftStatus.timing.isDiskStalled) {
                 return HealthIssue(
                     .attention, "Master \(row.address) is not storing new Raft entries",
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")

@@ -23,19 +23,19 @@ struct VolumeTableRow {
 
     /// Returns one row per volume, sorted by id.
     static func rows(_ topology: Topology) -> [VolumeTableRow] {
-        var places: [VolumeID: Int] = [:]
-        places.reserveCapacity(topology.volumes.count)
+        var indexes: [VolumeID: Int] = [:]
+        indexes.reserveCapacity(topology.volumes.count)
         var rows: [VolumeTableRow] = []
         rows.reserveCapacity(topology.volumes.count)
         for server in topology.servers.values {
             for held in server.volumes.values {
                 let row = VolumeTableRow(held.info)
-                guard let place = places[row.id] else {
-                    places[row.id] = rows.count
+                guard let index = indexes[row.id] else {
+                    indexes[row.id] = rows.count
                     rows.append(row)
                     continue
                 }
-                if rows[place].size < row.size { rows[place] = row }
+                if rows[index].size < row.size { rows[index] = row }
             }
         }
         return rows.sorted { $0.id < $1.id }
@@ -49,10 +49,10 @@ extension Topology {
         let wanted = search.lowercased()
         let number = VolumeID(search)
         // A search for volume 3 must not match every server with a 3 in its address.
-        let like = servers.values.filter {
+        let matching = servers.values.filter {
             number == nil && $0.names.lowercased().contains(wanted)
         }
-        let servers = Set(like.map(\.key))
+        let servers = Set(matching.map(\.key))
         let collections = layouts.map { $0.key.collection.lowercased().contains(wanted) }
         // There are few distinct states, so the result for each is cached.
         var states: [String: Bool] = [:]

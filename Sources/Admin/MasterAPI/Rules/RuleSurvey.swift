@@ -6,12 +6,14 @@ import Model
 import Pages
 import ReplicaControl
 
-/// What rules mean for the collections that exist: their use of quotas, and the steps that are due.
+/// Finds what rules mean for the existing collections: their use of quotas, and the steps that are
+/// due.
 struct RuleSurvey {
     private let view: LeaderView
     /// The selected collections that have volumes, sorted by name.
     let collections: [(name: String, state: CollectionState)]
-    /// The indexes of each collection's layouts.
+    /// For each collection, the indexes of its layouts in the topology; a layout groups volumes
+    /// with equal settings.
     private let layouts: [ExactName: [Int]]
 
     /// Surveys the selected collections under the stored rules, or the `rules` of a dry run.
@@ -34,23 +36,25 @@ struct RuleSurvey {
         return rules.map { RuleReport($0, collections: covered[$0.name]?.map(report) ?? []) }
     }
 
-    /// Reports one collection; with a life cycle, this looks at each of its plain volumes.
+    /// Reports one collection.
+    ///
+    /// If its rule has steps, this examines every volume that may still take one.
     func report(_ name: String, _ state: CollectionState) -> RuleReport.Collection {
         var report = RuleReport.Collection(
             name: name, bytes: state.bytes, overQuota: state.isOverQuota)
         guard let rule = state.rule, rule.hasLifeCycle else { return report }
         let topology = view.topology
-        let plain = (layouts[ExactName(name)] ?? []).flatMap { topology.layouts[$0].volumes }
+        let candidates = (layouts[ExactName(name)] ?? []).flatMap { topology.layouts[$0].volumes }
             .filter {
                 topology.encodedVolumes[$0].map { $0.ratio != nil && rule.tierAfterSeconds != nil }
                     ?? true
             }
         report.addDueWork(
-            of: plain.sorted(), under: rule, topology, view.scheduler, view.conditions)
+            of: candidates.sorted(), under: rule, topology, view.scheduler, view.conditions)
         return report
     }
 
-    /// Returns where volumes are less protected than the author of a rule may expect.
+    /// Returns a warning if volumes are less protected than the author of a rule may expect.
     func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
         let all = [replicationWarning(rule), encodingWarning(rule, defaultReplication)].compactMap(
             \.self)
@@ -65,6 +69,8 @@ struct RuleSurvey {
             .filter { $0.volumes.contains { topology.encodedVolumes[$0] == nil } }
     }
 
+    /// Returns a warning if existing volumes have fewer replicas than the rule asks for, with the
+    /// command that changes them.
     private func replicationWarning(_ rule: CollectionRule) -> String? {
         guard let wanted = rule.replication else { return nil }
         let layouts = plainLayouts(under: rule)
@@ -76,7 +82,8 @@ struct RuleSurvey {
         let own = layouts.filter { $0.key.collection.isExactly(first) }
         let start =
             "existing volumes of \(names.map(\.shellWord).listed(8)) keep fewer replicas; to change them"
-        // For a whole collection, the command would also delete replicas of volumes that have more.
+        // If some of the collection's volumes have enough replicas with another setting, a command
+        // for the whole collection would change those too. It then names the volumes instead.
         guard
             own.contains(where: {
                 $0.key.replication.copies >= wanted.copies && $0.key.replication != wanted
@@ -88,7 +95,8 @@ struct RuleSurvey {
         return "\(start)\(ids.remark): weed volume replication \(wanted) \(ids)"
     }
 
-    /// Returns what a rule's encodes will give up, for future volumes or for those that exist.
+    /// Returns a warning about the protection that a rule's encodes will give up, for existing or
+    /// future volumes.
     private func encodingWarning(_ rule: CollectionRule, _ defaultReplication: ReplicaPlacement)
         -> String?
     {
@@ -114,7 +122,8 @@ struct RuleSurvey {
         collections.compactMap { name, state in state.rule?.quotaBytes.map { (name, state, $0) } }
     }
 
-    /// Notes the collections that have reached their quota, which is as the operator intended.
+    /// Notes the collections that have reached their quota; that is no fault, because the operator
+    /// has set it.
     func issues(_ advice: Advice) -> [HealthIssue] {
         let full = quotas.filter(\.state.isOverQuota)
         guard let first = full.first?.state.rule?.name.text else { return [] }

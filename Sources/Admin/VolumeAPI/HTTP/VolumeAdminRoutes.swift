@@ -60,9 +60,10 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         case .status: status(request, exchange)
         case .health: service.respondEmpty(exchange, to: request, service.isHealthy ? 200 : 503)
         case .ready:
+            let awaitsMaster = request.query["joined"] == "true" && service.masterAddresses.isEmpty
             let isWaiting =
-                request.query["joined"] == "true" && service.masterAddresses.isEmpty
-                || request.query["complete"] == "true" && !service.store.missingVolumes.isEmpty
+                awaitsMaster
+                || (request.query["complete"] == "true" && !service.store.missingVolumes.isEmpty)
             service.respondEmpty(exchange, to: request, service.isHealthy && !isWaiting ? 200 : 503)
         case .overview: overview(request, exchange)
         case .favicon:

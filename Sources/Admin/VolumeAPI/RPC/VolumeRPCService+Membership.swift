@@ -136,7 +136,7 @@ extension VolumeRPCService {
     func approveReplacement(of replica: Volume, by copy: Volume) throws(NeedleError) -> Bool {
         let role = service.replicas.role(of: replica)
         let isFull = replica.base == nil
-        if role == .outsider || isFull && (role == .compatibility || replica.isIncomplete) {
+        if role == .outsider || (isFull && (role == .compatibility || replica.isIncomplete)) {
             return true
         }
         try replica.prepareFingerprints()

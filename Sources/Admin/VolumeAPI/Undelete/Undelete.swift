@@ -67,7 +67,7 @@ struct Undelete: Sendable {
                 let outcome = try await probe.run(on: server)
                 if best.map({ outcome.rank > $0.outcome.rank }) ?? true { best = (server, outcome) }
             } catch {
-                if failure?.status ?? 404 == 404 { failure = error }
+                if failure == nil || failure?.status == 404 { failure = error }
             }
         }
         guard let best else { throw failure ?? unknown }

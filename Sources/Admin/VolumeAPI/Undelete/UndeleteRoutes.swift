@@ -86,7 +86,7 @@ struct UndeleteRoutes {
             let latest = WallClock.seconds + UInt64(ClockTrust.tolerance)
             json.object {
                 $0.array("files") { json in
-                    for file in page.files where file.deletedAt ?? .max >= since {
+                    for file in page.files where (file.deletedAt ?? .max) >= since {
                         file.write(to: &json, latest: latest)
                     }
                 }
@@ -129,7 +129,7 @@ extension DeletedFile {
             $0.field("name", name)
             $0.field("isChunked", isChunkManifest)
             if let deletedAt { $0.field("deleted", deletedAt) }
-            if deletedAt ?? 0 > latest { $0.field("isMisdated", true) }
+            if (deletedAt ?? 0) > latest { $0.field("isMisdated", true) }
         }
     }
 }

@@ -182,7 +182,7 @@ package struct ReplicaAudit {
     }
 
     private static func mayBeLost(_ pair: Pair) -> Bool {
-        pair.left?.live != nil || pair.left != nil && pair.right?.live != nil
+        pair.left?.live != nil || (pair.left != nil && pair.right?.live != nil)
     }
 
     private func losses(among pairs: ArraySlice<Pair>, _ own: PeerAddress, _ other: PeerAddress)
@@ -220,7 +220,7 @@ package struct ReplicaAudit {
             case (.there(let cookie, _, _), .there(let otherCookie, _, _)):
                 // Modification times are in seconds, so equal times do not show which is newer.
                 mine.file == theirs.file
-                    || isStale && cookie == otherCookie && mine.modified < theirs.modified
+                    || (isStale && cookie == otherCookie && mine.modified < theirs.modified)
             case (.there, .missing): isStale && pair.right?.state == .deleted
             // Keeping only the other replica would undo a delete.
             case (.missing, .there): pair.left?.state != .deleted

@@ -91,7 +91,8 @@ extension ClusterClient {
             guard let reply = response.decoded(Reply.self) else {
                 throw response.undecodable(what, from: master)
             }
-            if (200..<300).contains(response.status), reply.error ?? "" == "", let fid = reply.fid,
+            if (200..<300).contains(response.status), (reply.error ?? "").isEmpty,
+                let fid = reply.fid,
                 let url = reply.url
             {
                 return Assignment(

@@ -97,8 +97,8 @@ package final class Downloader: Sendable {
         let name = DispositionName.parse(head.header("content-disposition") ?? "") ?? fid
         let isUnusable =
             PathText.bytes(name).count > Downloader.nameLimit
-            || isServerDirectory
-                && (StoreFiles.isReserved(name) || PosixDisk().exists("\(directory)/\(name)"))
+            || (isServerDirectory
+                && (StoreFiles.isReserved(name) || PosixDisk().exists("\(directory)/\(name)")))
         return names.withLock { names in
             let chosen =
                 isUnusable || names.contains(name) ? Downloader.name(name, with: fid) : name

@@ -2,10 +2,13 @@ package import HTTPClient
 package import Model
 import Synchronization
 
-/// Decides whether a file is stored: it and all of its chunks exist, and none is known to be damaged.
+/// Decides whether a file is stored: it and all of its chunks exist, and none is known to be
+/// damaged.
 ///
-/// No content is transferred. A server verifies the checksum of a file before it answers a HEAD.
+/// No content is transferred, because a server verifies the checksum of a file before it answers a
+/// HEAD.
 package final class FileChecker: Sendable {
+    /// The part of a chunk manifest's JSON that the check needs.
     private struct Manifest: Decodable {
         struct Item: Decodable {
             var fid: String?
@@ -24,12 +27,13 @@ package final class FileChecker: Sendable {
 
     /// The number of chunks of one file that are checked at a time.
     private static let parallelChunks = 4
-    /// How long the files of a volume are not asked for after a timeout.
+    /// How long a volume is not asked again after a timeout.
     private static let timeoutPause = Duration.seconds(60)
 
     private let reader: FileReader
     private let patience: Patience
-    /// The volumes whose requests have timed out, so that each further file would wait as long.
+    /// The volumes whose requests have timed out; their further files fail at once, instead of each
+    /// waiting as long.
     private let timedOut = Mutex<[VolumeID: (error: ClusterError, end: ContinuousClock.Instant)]>(
         [:])
 
@@ -38,15 +42,18 @@ package final class FileChecker: Sendable {
         patience = cluster.patience
     }
 
-    /// Returns the headers of a stored file; one that is not chunked takes a single request.
+    /// Returns the headers of a stored file, or throws.
     ///
-    /// If the error ``ClusterError/provesLoss``, the file is not stored. Any other leaves that open.
+    /// An error that ``ClusterError/provesLoss`` means that the file is not stored. After any
+    /// other, that is unknown.
     package func check(_ fid: String) async throws(ClusterError) -> ResponseHead {
         let found: ResponseHead
         do {
             found = try await head(fid)
         } catch {
-            // A server may read the first chunk to find the type, and a HEAD cannot name that chunk.
+            // A server may read the first chunk to find the content type. If that fails, the
+            // response to a HEAD has no body that could name the chunk, so the chunks are checked
+            // here.
             if error.status == 500, let fault = await chunkFault(of: fid), case .incomplete = fault
             {
                 throw fault
@@ -63,7 +70,7 @@ package final class FileChecker: Sendable {
         try await manifest(fid).map { ($0.map(\.end).max() ?? 0, $0.map(\.id)) }
     }
 
-    /// Returns why a manifest's chunks cannot be called stored, or `nil` if they can.
+    /// Returns why a manifest's chunks are not known to be stored, or `nil` if they all are.
     ///
     /// A chunk is not read if `isKnownStored` returns `true` for its id and size.
     package func chunkFault(
@@ -100,7 +107,7 @@ package final class FileChecker: Sendable {
 
         func note(_ fault: ClusterError) {
             kept.withLock { kept in
-                if kept == nil || fault.provesLoss && kept?.provesLoss == false { kept = fault }
+                if kept == nil || (fault.provesLoss && kept?.provesLoss == false) { kept = fault }
             }
         }
     }
@@ -121,7 +128,8 @@ package final class FileChecker: Sendable {
     /// Returns the chunks that hold a file's bytes, or `nil` if it is served as an ordinary file.
     private func manifest(_ fid: String) async throws(ClusterError) -> [Chunk]? {
         guard let manifest = try await reader.manifest(fid).decoded(Manifest.self) else {
-            // A client can flag any data as a manifest.
+            // A client can flag any data as a manifest, and the server then serves it as an
+            // ordinary file.
             guard FileDetails(try await head(fid)).isChunked else { return nil }
             throw .local(path: fid, why: "its manifest cannot be parsed")
         }

@@ -93,6 +93,9 @@ package struct Uploader: Sendable {
     // MARK: Single uploads
 
     /// Uploads a body, and retries with a new file id, which may be on another server.
+    ///
+    /// `what` describes the upload for error messages, `size` is the size that the server must
+    /// report, and `first` is the assignment to try first.
     private func store(
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         _ first: Assignment?, isManifest: Bool = false
@@ -122,6 +125,7 @@ package struct Uploader: Sendable {
         preconditionFailure("the loop ends by returning or throwing")
     }
 
+    /// Makes one attempt to upload a body, and checks the size that the server has stored.
     private func send(
         _ body: UploadBody, _ what: String, _ query: String, _ size: UInt64,
         to assignment: Assignment
@@ -137,7 +141,7 @@ package struct Uploader: Sendable {
         case 201, 200:
             let found = response.decoded(Reply.self)?.size ?? 0
             // With -images.fix.orientation, the server re-encodes a JPEG, which changes its size.
-            guard found == size || found > 0 && body.isJPEG else {
+            guard found == size || (found > 0 && body.isJPEG) else {
                 throw .malformed(
                     what: what, address: server,
                     why: "\(found) bytes were stored as \(assignment.fid), expected \(size)")
@@ -157,6 +161,9 @@ package struct Uploader: Sendable {
         var size: UInt64
     }
 
+    /// Uploads a file's chunks and then its manifest; after a failure, it deletes the chunks.
+    ///
+    /// `read` has the chunks that were already read from `file`.
     private func storeChunked(
         _ file: inout ChunkReader, read: [UploadBody.Content], at first: Assignment?
     ) async throws(ClusterError) -> Assignment {
@@ -247,6 +254,7 @@ package struct Uploader: Sendable {
         }
     }
 
+    /// Returns the JSON of a manifest, in SeaweedFS's format.
     private static func manifest(of file: ChunkReader, _ chunks: [Chunk]) -> [UInt8] {
         var json = JSONWriter()
         json.object {

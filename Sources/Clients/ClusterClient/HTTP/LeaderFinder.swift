@@ -132,7 +132,9 @@ struct LeaderFinder: Sendable {
                     hasResponse = true
                 }
                 let pending = client.masters.filter { answers[$0] == nil }
-                if pending.isEmpty || hasResponse && pending.allSatisfy(isSilent) { return answers }
+                if pending.isEmpty || (hasResponse && pending.allSatisfy(isSilent)) {
+                    return answers
+                }
             }
             let late = client.masters.filter { answers[$0] == nil }
             LeaderFinder.memory.withLock { $0.silent.formUnion(late) }

@@ -161,7 +161,7 @@ extension ClusterClient.Response {
     package var isUnknownRoute: Bool {
         // Older releases of SeaweedFS serve their status page for every unknown path.
         let isPage = head.header("content-type")?.hasPrefix("text/html") == true
-        return status == 404 || status == 200 && isPage
+        return status == 404 || (status == 200 && isPage)
     }
 
     package func require<Found: Decodable>(

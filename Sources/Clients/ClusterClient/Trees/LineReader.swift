@@ -1,10 +1,11 @@
 import Glibc
 
-/// Reads text line by line, in the encodings and with the line ends that editors write.
+/// Reads text line by line, in UTF-8 or UTF-16, and with any of the line ends that editors write.
 struct LineReader {
     /// The longest line, which holds the longest path with every byte escaped.
     static let lineLimit = 16 << 10
 
+    /// UTF-8, or UTF-16 in either byte order.
     enum Encoding {
         case utf8, littleEndian, bigEndian
 
@@ -19,7 +20,9 @@ struct LineReader {
     private let descriptor: CInt
     private let name: String
     private var buffer: ArraySlice<UInt8> = []
-    private var followsReturn = false, isAtEnd = false
+    /// Whether the last line ended in a carriage return, to which a line feed may belong.
+    private var followsReturn = false
+    private var isAtEnd = false
     private(set) var encoding = Encoding.utf8
     /// The number of the last line, and whether it had a line end.
     private(set) var number = 0, isTerminated = true
@@ -30,11 +33,16 @@ struct LineReader {
         guard try fill(to: 2) else { return }
         let first = buffer[buffer.startIndex]
         let second = buffer[buffer.startIndex + 1]
-        if (first, second) == (0xff, 0xfe) || first != 0 && second == 0 { encoding = .littleEndian }
-        if (first, second) == (0xfe, 0xff) || first == 0 && second != 0 { encoding = .bigEndian }
+        // Without a byte order mark, UTF-16 shows by the zero byte of an ASCII character.
+        if (first, second) == (0xff, 0xfe) || (first != 0 && second == 0) {
+            encoding = .littleEndian
+        }
+        if (first, second) == (0xfe, 0xff) || (first == 0 && second != 0) { encoding = .bigEndian }
     }
 
-    /// Returns the next line in UTF-8, or else in the single-byte encoding that it has.
+    /// Returns the next line, without its line end.
+    ///
+    /// UTF-16 is converted to UTF-8, and other bytes are returned as they are.
     mutating func next() throws(ClusterError) -> [UInt8]? {
         var units: [UInt16] = []
         units.reserveCapacity(256)
@@ -62,6 +70,7 @@ struct LineReader {
         .local(path: "\(name), line \(number)", why: reason)
     }
 
+    /// Returns the next byte, or the next code unit of UTF-16.
     private mutating func nextUnit() throws(ClusterError) -> UInt16? {
         let width = encoding == .utf8 ? 1 : 2
         if buffer.count < width, try !fill(to: width) { return nil }
@@ -71,6 +80,7 @@ struct LineReader {
         return encoding == .bigEndian ? unit : unit.byteSwapped
     }
 
+    /// Reads until the buffer has `wanted` bytes, and returns `false` if the input ends first.
     private mutating func fill(to wanted: Int) throws(ClusterError) -> Bool {
         while buffer.count < wanted, !isAtEnd {
             var piece = [UInt8](repeating: 0, count: 64 << 10)

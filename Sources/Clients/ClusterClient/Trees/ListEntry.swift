@@ -1,9 +1,9 @@
 import Model
 
-/// One line of a list; `docs/reference/lists.md` has the format.
+/// One line of the list of an uploaded tree; `docs/reference/lists.md` has the format.
 ///
-/// No field looks like a number, a date or a formula, and all are ASCII without separators. So
-/// they survive whatever encoding, separator and quotes a spreadsheet saves them with.
+/// No field looks like a number, a date or a formula, and all are ASCII without separators. So they
+/// survive whatever encoding, separator and quotes a spreadsheet saves them with.
 struct ListEntry: Sendable, Equatable {
     struct Problem: Error { let reason: String }
 
@@ -14,15 +14,17 @@ struct ListEntry: Sendable, Equatable {
     var id: FileID?
     /// The path below the tree's root.
     var path: [UInt8]
-    /// Counts the lines of this path, so that the latest is known even after sorting.
+    /// The number of lines that this path has had, so that its latest line is known even after the
+    /// list is sorted.
     var version: UInt32 = 0
-    /// `nil` for a line of `weed upload -o text`.
+    /// The attributes, which a line of `weed upload -o text` does not have.
     var attributes: FileAttributes?
 
     var components: [ArraySlice<UInt8>] {
         path.split(separator: Self.slash, omittingEmptySubsequences: false)
     }
 
+    /// The entry as a line, without a line end.
     var line: String {
         guard let attributes, let mode = attributes.mode else {
             preconditionFailure("an entry lacks its attributes")
@@ -45,10 +47,12 @@ struct ListEntry: Sendable, Equatable {
         }
     }
 
-    /// Splits off the first field, whose own comma may be unquoted; `nil` for a line without an entry.
+    /// Splits off the first field of a line, or returns `nil` for a blank line, a comment or a
+    /// header.
     static func firstField(of line: [UInt8]) -> (field: String, rest: ArraySlice<UInt8>)? {
         let rest = line.drop(while: isFiller)
         var field = rest.prefix { !isFiller($0) }
+        // A comma after a number belongs to a file id, as in `3,01637037d6`, and is no separator.
         if let last = field.last, (0x30...0x39).contains(last),
             rest[field.endIndex...].first == UInt8(ascii: ",")
         {
@@ -86,13 +90,18 @@ struct ListEntry: Sendable, Equatable {
         return entry
     }
 
+    /// Parses the fields after the id: path, version, size, time and mode.
     private mutating func readFields(_ rest: ArraySlice<UInt8>) throws(Problem) {
         let words = rest.split(whereSeparator: Self.isFiller)
         guard words.count >= 5, words[0].starts(with: "./".utf8) else {
             throw Self.expected(
                 "./path, version, size, time and mode", rest.drop(while: Self.isFiller))
         }
-        let last = Array(words.suffix(4))
+        // The path may contain spaces, so the other fields are counted from the end.
+        let versionField = words[words.count - 4]
+        let sizeField = words[words.count - 3]
+        let timeField = words[words.count - 2]
+        let modeField = words[words.count - 1]
         func number(
             _ word: ArraySlice<UInt8>, _ prefix: String, _ suffix: String = "", radix: Int = 10
         ) -> UInt64? {
@@ -104,17 +113,17 @@ struct ListEntry: Sendable, Equatable {
                     decoding: word.dropFirst(prefix.utf8.count).dropLast(suffix.utf8.count),
                     as: UTF8.self), radix: radix)
         }
-        guard last[3].count == 6, let mode = number(last[3], "0o", radix: 8) else {
-            throw Self.expected("a mode such as 0o0644", last[3])
+        guard modeField.count == 6, let mode = number(modeField, "0o", radix: 8) else {
+            throw Self.expected("a mode such as 0o0644", modeField)
         }
-        guard let time = UTCTime.parse(last[2]) else {
-            throw Self.expected("a time such as 2026-01-31T14:05:00.000000000Z", last[2])
+        guard let time = UTCTime.parse(timeField) else {
+            throw Self.expected("a time such as 2026-01-31T14:05:00.000000000Z", timeField)
         }
-        guard let size = number(last[1], "", "B") else {
-            throw Self.expected("a size such as 100B", last[1])
+        guard let size = number(sizeField, "", "B") else {
+            throw Self.expected("a size such as 100B", sizeField)
         }
-        guard let count = number(last[0], "v"), count < Int32.max else {
-            throw Self.expected("a version such as v1", last[0])
+        guard let count = number(versionField, "v"), count < Int32.max else {
+            throw Self.expected("a version such as v1", versionField)
         }
         // A path that was edited by hand may have spaces, but a tab means that lines were joined.
         let name = rest[words[0].startIndex + 2..<words[words.count - 5].endIndex]

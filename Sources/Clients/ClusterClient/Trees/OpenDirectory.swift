@@ -1,7 +1,8 @@
 import Glibc
 package import Platform
 
-/// A directory that is written to through its descriptor, so that no symbolic link leads out of it.
+/// An open directory in which files are created through its descriptor, so that no symbolic link
+/// can lead out of it.
 package final class OpenDirectory: Sendable {
     package let descriptor: CInt
     let path: String
@@ -19,7 +20,8 @@ package final class OpenDirectory: Sendable {
 
     deinit { close(descriptor) }
 
-    /// Whether a volume server keeps its data here, and could take a new file for its own.
+    /// Whether a volume server keeps its data here, and so could mistake a new file for one of its
+    /// own.
     package var holdsVolumes: Bool { status(of: "vol_dir.uuid") != nil }
 
     /// Opens a subdirectory, and unless `mode` is `nil`, creates it if necessary.
@@ -35,11 +37,12 @@ package final class OpenDirectory: Sendable {
         }
         let opened = unsafe openat(
             descriptor, bytes, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-        guard opened >= 0 || errno != ENOTDIR && errno != ELOOP else { return nil }
+        guard opened >= 0 || (errno != ENOTDIR && errno != ELOOP) else { return nil }
         let child = try OpenDirectory(opened, path)
         return child.holdsVolumes ? nil : child
     }
 
+    /// Returns the status of an entry without following a symbolic link, or `nil` if there is none.
     func status(of name: String) -> stat? {
         var status = stat()
         return unsafe fstatat(descriptor, PathText.path(name), &status, AT_SYMLINK_NOFOLLOW) == 0

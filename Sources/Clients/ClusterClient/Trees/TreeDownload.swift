@@ -3,12 +3,13 @@ import Model
 import Platform
 import Synchronization
 
-/// Restores the files of a list that a directory lacks, or has with another size or time.
+/// Downloads the files of a list that a directory lacks, or has with another size or time.
 package final class TreeDownload: Sendable {
-    /// A file that was saved, would be, or has failed.
+    /// The report about a file that was saved, would be saved in a dry run, or has failed.
     package struct Outcome: Sendable {
         package let fid: String
         package let path: String
+        /// Whether a local file of that name existed.
         package var replaces = false
         package var error: String?
     }
@@ -16,7 +17,7 @@ package final class TreeDownload: Sendable {
     private let list: ListFile
     private let index: ListIndex
     private let directory: String
-    /// `nil` in a dry run for a directory that does not exist.
+    /// The directory, which is `nil` in a dry run if it does not exist.
     private let root: OpenDirectory?
     private let reader: FileReader
     private let checker: FileChecker
@@ -24,7 +25,8 @@ package final class TreeDownload: Sendable {
     private let isDryRun: Bool
     private let report: @Sendable (Outcome) -> Void
     private let totals = Mutex(TreeTotals())
-    /// The directory that was opened last, because neighbours in a list mostly share theirs.
+    /// The directory that was opened last, because consecutive files of a list are mostly in the
+    /// same one.
     private let recent = Mutex<(names: [ArraySlice<UInt8>], directory: OpenDirectory)?>(nil)
 
     /// Checks the whole list before anything is written; `report` gets one outcome at a time.
@@ -52,6 +54,7 @@ package final class TreeDownload: Sendable {
         }
     }
 
+    /// Downloads the files, at most `parallel` at a time, and syncs the file system at the end.
     package func run(parallel: Int) async throws(ClusterError) -> TreeTotals {
         progress?.addToTotal(index.bytes)
         var cursor = try list.makeCursor()
@@ -77,6 +80,7 @@ package final class TreeDownload: Sendable {
         return totals.withLock { $0 }
     }
 
+    /// Downloads one file, unless the directory already has it; then only its mode is corrected.
     private func restore(_ id: FileID, _ entry: ListEntry) async throws(ClusterError) {
         var names = entry.components
         let name = PathText.text(Array(names.removeLast()))
@@ -110,6 +114,7 @@ package final class TreeDownload: Sendable {
         }
     }
 
+    /// Returns an entry's attributes, and asks the server for them if the line has none.
     private func attributes(of id: FileID, _ entry: ListEntry) async throws(ClusterError)
         -> FileAttributes
     {
@@ -119,6 +124,7 @@ package final class TreeDownload: Sendable {
         return FileAttributes(size: stored.size, seconds: Int(stored.modified ?? 0))
     }
 
+    /// Downloads a file under a temporary name, applies its attributes, and renames it.
     private func save(
         _ id: FileID, as name: String, in parent: OpenDirectory, _ attributes: FileAttributes
     ) async throws(ClusterError) {
@@ -147,7 +153,8 @@ package final class TreeDownload: Sendable {
         guard var parent = root else { return nil }
         for depth in names.indices {
             let name = PathText.text(Array(names[depth]))
-            // A private directory is private from the start, and a read-only one only at the end.
+            // A directory gets its listed mode at once, so that a private one is never open to
+            // others. It stays writable for its owner until the end.
             let mode = index[names[...depth].joined(separator: [UInt8(ascii: "/")])]?.attributes
                 .mode
             let child: OpenDirectory?
@@ -171,7 +178,9 @@ package final class TreeDownload: Sendable {
         return parent
     }
 
-    /// Creates the empty directories, and then sets the modes and times, which any creation changes.
+    /// Creates the empty directories, and then sets the modes and times of all.
+    ///
+    /// That takes two passes, because creating a directory changes the time of its parent.
     private func finishDirectories() throws(ClusterError) {
         for isCreating in [true, false] {
             var cursor = try list.makeCursor()
@@ -192,10 +201,14 @@ package final class TreeDownload: Sendable {
 
     private func path(of entry: ListEntry) -> String { "\(directory)/\(PathText.text(entry.path))" }
 
+    /// Reports a failed file, or ends the run if all further files would fail too.
     private func fail(_ entry: ListEntry, line: Int, _ error: ClusterError) {
         totals.withLock { totals in
             totals.failed += 1
-            guard !error.concernsAllFiles else { return totals.obstacle = totals.obstacle ?? error }
+            guard !error.concernsAllFiles else {
+                totals.obstacle = totals.obstacle ?? error
+                return
+            }
             report(
                 Outcome(
                     fid: entry.id?.description ?? "", path: path(of: entry),

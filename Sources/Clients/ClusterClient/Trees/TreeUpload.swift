@@ -3,12 +3,16 @@ import Model
 import Platform
 import Synchronization
 
-/// Stores the files of a tree that are new, changed or lost, and adds them to a list.
+/// Uploads the files of a tree that are new, changed or lost, and adds them to a list.
 package final class TreeUpload: Sendable {
     /// What a local file needs.
     private enum Need {
+        /// The file is stored under this id.
         case nothing(FileID)
-        /// An upload; `earlier` is an id that stays stored, and `loss` why the listed copy is useless.
+        /// The file has to be uploaded.
+        ///
+        /// `earlier` is the id of an older version that stays stored, and `loss` says why the
+        /// listed copy is unusable.
         case upload(earlier: FileID? = nil, loss: ClusterError? = nil)
     }
 
@@ -21,19 +25,24 @@ package final class TreeUpload: Sendable {
     private let report: @Sendable (UploadResult) -> Void
     private let totals = Mutex(TreeTotals())
 
-    /// Reads the list; `report` gets each file that is stored, would be or fails, one at a time.
+    /// Reads the list.
+    ///
+    /// `report` gets each file that is stored, would be stored in a dry run, or fails, one at a
+    /// time.
     package init(
         _ tree: FileTree, list path: String, _ uploader: Uploader, isDryRun: Bool,
         report: @escaping @Sendable (UploadResult) -> Void
     ) throws(ClusterError) {
         var tree = tree
         var uploader = uploader
-        // A selection of files should not come back with every directory.
+        // Directories are listed only without `-include`, or downloading a selection of files would
+        // create them all.
         tree.listsDirectories = tree.included.isEmpty
         uploader.isExact = true
         self.tree = tree
         self.uploader = uploader
-        // Uploads must still wait for an election after the checks have given up on a volume.
+        // The checks get a patience of their own, so that uploads still wait for an election after
+        // the checks have given up on a volume.
         var checking = uploader.cluster
         checking.patience = Patience(within: checking.patience)
         checker = FileChecker(checking)
@@ -70,6 +79,7 @@ package final class TreeUpload: Sendable {
         }
     }
 
+    /// Uploads one file if necessary, and brings the line of a file or directory up to date.
     private func update(_ path: String) async throws(ClusterError) {
         var status = stat()
         guard unsafe stat(PathText.path(path), &status) == 0 else {
@@ -109,7 +119,8 @@ package final class TreeUpload: Sendable {
         async throws(ClusterError) -> Need
     {
         guard let listed, let id = listed.id else { return .upload() }
-        // A line of `-o text` has no attributes, but the server has the size and the second.
+        // A line of `-o text` has no attributes, so the file is compared with the size and time
+        // that the server has.
         let hasAttributes = listed.attributes.mode != nil
         let isChanged = hasAttributes && !listed.attributes.isSaved(as: local)
         do {
@@ -132,6 +143,7 @@ package final class TreeUpload: Sendable {
         }
     }
 
+    /// Uploads a file, adds its line to the list, and reports it.
     private func store(
         _ path: String, _ entry: ListEntry, replacing earlier: FileID?, loss: ClusterError?
     ) async throws(ClusterError) {
@@ -160,6 +172,8 @@ package final class TreeUpload: Sendable {
         }
     }
 
+    /// Appends a line to the list; a failure ends the run, because later uploads could not be
+    /// listed either.
     private func record(_ entry: ListEntry) throws(ClusterError) {
         guard !isDryRun else { return }
         do {
@@ -171,13 +185,18 @@ package final class TreeUpload: Sendable {
         }
     }
 
+    /// Reports a failed file, or ends the run if all further files would fail too.
     private func fail(_ path: String, _ error: ClusterError) {
         guard error != .interrupted else { return }
         let isGeneral =
-            error.concernsAllFiles || error.status == 503 || error.isRetryable && patience.hasRunOut
+            error.concernsAllFiles || error.status == 503
+            || (error.isRetryable && patience.hasRunOut)
         totals.withLock { totals in
             totals.failed += 1
-            guard !isGeneral else { return totals.obstacle = totals.obstacle ?? error }
+            guard !isGeneral else {
+                totals.obstacle = totals.obstacle ?? error
+                return
+            }
             report(
                 UploadResult(
                     fileName: ChunkReader.name(of: path), error: "\(error)",

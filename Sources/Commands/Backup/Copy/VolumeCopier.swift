@@ -94,7 +94,7 @@ struct VolumeCopier {
             (try? VolumeImage.ttl(of: history.path(of: content.file))) == info.ttl,
             // Do not extend a backup with damaged files if there are several replicas, or shards
             // that may have returned, because a full copy may find those files intact.
-            content.damaged.isEmpty || sources.count == 1 && !sources[0].status.isThin
+            content.damaged.isEmpty || (sources.count == 1 && !sources[0].status.isThin)
         else { return nil }
         return content
     }

@@ -38,7 +38,7 @@ package struct GenerationSummary: Sendable {
         _ directory: BackupDirectory, only wanted: Int? = nil, _ scope: VolumeScope = VolumeScope()
     ) throws -> [GenerationSummary] {
         _ = try GenerationReader.number(wanted, in: directory)
-        let numbers = try directory.generations().filter { $0 == wanted ?? $0 }
+        let numbers = try directory.generations().filter { wanted == nil || $0 == wanted }
         var collections: Set<String> = []
         let summaries = try numbers.compactMap { number -> GenerationSummary? in
             guard let generation = try? directory.generation(number) else {

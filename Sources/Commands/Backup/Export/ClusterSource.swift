@@ -117,7 +117,7 @@ extension AdminSession {
         for server in servers {
             // A server that does not respond is tried last, and the download reports its error.
             let status = try? await VolumeTransfer.status(of: id, at: server, channels)
-            replicas.append((server, status?.gapBytes != 0, status?.gapEnd ?? 0 > 0))
+            replicas.append((server, status?.gapBytes != 0, (status?.gapEnd ?? 0) > 0))
         }
         return replicas
     }

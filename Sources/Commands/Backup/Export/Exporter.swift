@@ -145,7 +145,7 @@ package struct Exporter {
         isDeleted: Bool = false, _ isTombstone: Bool = false
     ) throws {
         let id = FileID(volume: volume, key: needle.id, cookie: needle.cookie)
-        guard needle.lastModified ?? .max >= filter.newer, !chunks.contains(id) else { return }
+        guard (needle.lastModified ?? .max) >= filter.newer, !chunks.contains(id) else { return }
         taken += 1
         switch output {
         case .listing(let listing):

@@ -23,7 +23,7 @@ package final class TarTarget: ExportTarget {
         self.path = path == "-" ? "to standard output" : path
         var status = stat()
         let exists = unsafe stat(PathText.path(path), &status) == 0
-        if path == "-" || exists && status.st_mode & S_IFMT != S_IFREG {
+        if path == "-" || (exists && status.st_mode & S_IFMT != S_IFREG) {
             pending = nil
             descriptor =
                 path == "-"

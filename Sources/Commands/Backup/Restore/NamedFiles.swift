@@ -102,7 +102,8 @@ struct NamedFiles {
         let advice = "choose another with -generation (`weed backup list` shows their dates)"
         let file = try volume.image.file(id.key)
         // Status names a damaged file with cookie 0 if the cookie was lost with its record.
-        guard let file, id.cookie == 0 || file.needle?.cookie ?? id.cookie == id.cookie else {
+        let storedCookie = file?.needle?.cookie
+        guard let file, id.cookie == 0 || storedCookie == nil || storedCookie == id.cookie else {
             throw ClientFailure(
                 "\(generation) does not have it; \(advice)"
                     + (volume.problem.map { "; \($0)" } ?? ""))

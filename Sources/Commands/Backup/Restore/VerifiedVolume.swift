@@ -33,7 +33,7 @@ struct VerifiedVolume: Sendable {
         var shortest: TimeToLive?
         let hasFileWithoutTTL = try image.contains { file in
             guard let needle = file.needle, needle.length > 0 else { return false }
-            if needle.ttl.seconds < shortest?.seconds ?? .max { shortest = needle.ttl }
+            if needle.ttl.seconds < (shortest?.seconds ?? .max) { shortest = needle.ttl }
             return needle.ttl.isNone
         }
         if hasFileWithoutTTL { return .none }

@@ -164,7 +164,7 @@ struct VolumeInstaller {
             case .file(let file):
                 if replica.files == 1, await restorer.restore(file) == .same { return node }
             case .allFiles:
-                guard replica.files ?? .max <= volume.image.fileCount else { continue }
+                guard (replica.files ?? .max) <= volume.image.fileCount else { continue }
                 if try await restorer.hasAllFiles() { return node }
             }
         }

@@ -31,6 +31,7 @@ struct StatCommand: Runnable {
         let details: FileDetails
         let servers: [String]
 
+        /// The details that the file has, by the names under which they are printed.
         var texts: [(name: String, value: String)] {
             let modified = details.modified.map { UTCTime.text(seconds: Int($0)) }
             return [
@@ -83,11 +84,12 @@ struct StatCommand: Runnable {
             let size =
                 Quantity.count(Int(clamping: found.details.size), "byte")
                 + (found.details.isChunked ? ", in chunks" : "")
-            let lines =
-                (found.texts + [("size", size), ("servers", found.servers.joined(separator: " "))])
-                .map {
-                    "  \($0.0):\(String(repeating: " ", count: 9 - $0.0.count))\(Terminal.line($0.1))"
-                }
+            let fields =
+                found.texts + [("size", size), ("servers", found.servers.joined(separator: " "))]
+            let lines = fields.map { name, value in
+                let padding = String(repeating: " ", count: 9 - name.count)
+                return "  \(name):\(padding)\(Terminal.line(value))"
+            }
             Terminal.out(([outcome.fid] + lines).joined(separator: "\n"))
         }
     }

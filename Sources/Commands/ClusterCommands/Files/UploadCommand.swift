@@ -91,7 +91,7 @@ struct UploadCommand: Previewable {
     func check() throws {
         try transfer.check()
         try OutputPath.check(transfer.list ?? "", flag: "list")
-        guard dir != nil || transfer.list == nil && exclude.allSatisfy(\.isEmpty) else {
+        guard dir != nil || (transfer.list == nil && exclude.allSatisfy(\.isEmpty)) else {
             throw UsageError("-list and -exclude need -dir=<directory>")
         }
         _ = try (Self.parse(include, flag: "include"), Self.parse(exclude, flag: "exclude"))
@@ -101,7 +101,7 @@ struct UploadCommand: Previewable {
         guard dir != nil || !files.isEmpty else {
             throw UsageError("nothing to upload: specify files, or a directory with -dir")
         }
-        guard name == nil || files.count == 1 && name != "" else {
+        guard name == nil || (files.count == 1 && name != "") else {
             throw UsageError("-name needs a name, and exactly one file or pipe")
         }
         guard files.count(where: { $0 == ChunkReader.standardInput }) <= 1 else {
@@ -208,7 +208,10 @@ struct UploadCommand: Previewable {
         }
     }
 
-    /// Whether no further file may be stored; one whose id is lost could never be read or deleted.
+    /// Whether no further file may be stored.
+    ///
+    /// That includes a failed output, because a file whose id is not printed could never be read or
+    /// deleted.
     private var mustStop: Bool { transfer.patience.isStopped || Terminal.outputFailure != nil }
 
     private func upload(with uploader: Uploader) async throws {

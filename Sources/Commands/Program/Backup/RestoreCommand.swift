@@ -81,7 +81,7 @@ struct RestoreCommand: Previewable {
             replacesDamaged || addsLost || addsMissing || overwrites || replacesLost || isPartial
             || options.replication != nil
             || options.ttl != nil || disk != nil
-        guard !(isListing || isVerifying) || !changes && files.isEmpty else {
+        guard !(isListing || isVerifying) || (!changes && files.isEmpty) else {
             throw UsageError(
                 "-list and -verify restore nothing: they take only -generation, -volumeId and "
                     + "-collection")
@@ -96,7 +96,7 @@ struct RestoreCommand: Previewable {
 
     private func options() throws(UsageError) -> RestoreOptions {
         var options = RestoreOptions()
-        options.addsMissing = addsMissing || overwrites || !files.isEmpty && !replacesDamaged
+        options.addsMissing = addsMissing || overwrites || (!files.isEmpty && !replacesDamaged)
         options.addsLost = addsLost
         options.isPartial = isPartial
         options.replacesDamaged = replacesDamaged

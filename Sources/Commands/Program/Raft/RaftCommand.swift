@@ -213,7 +213,7 @@ extension RaftCommand {
                 log.membership.members.map(\.address) + log.hints.map(\.address)
             let living = try MasterStatus.first(of: addresses) {
                 $0.topologyID == identity.cluster.description && $0.leader != nil
-                    && $0.topologyEpoch ?? 0 <= identity.recoveryNumber
+                    && ($0.topologyEpoch ?? 0) <= identity.recoveryNumber
             }
             guard let living else { return }
             throw CommandFailure.state(

@@ -81,6 +81,10 @@ final class AccessSettings: Sendable {
         }
     }
 
+    /// Reads the token keys of one section of `security.toml`.
+    ///
+    /// `lifetime` is the default lifetime of a token in seconds. A key that was in use must be
+    /// turned off explicitly, so that a truncated file does not open the server.
     private static func keys(
         _ section: String, _ security: SecuritySettings, _ lifetime: Int, replacing old: TokenKeys
     ) throws(SecurityError) -> TokenKeys {
@@ -146,8 +150,9 @@ final class AccessSettings: Sendable {
         }
         if security["grpc.ca"] != nil, policy.isInsecure || policy.hasWhiteList {
             for role in ["master", "volume"]
-            where security["grpc.\(role).allowed_commonNames"]
-                ?? security["grpc.allowed_wildcard_domain"] != nil
+            where
+                (security["grpc.\(role).allowed_commonNames"]
+                ?? security["grpc.allowed_wildcard_domain"]) != nil
                 && security["https.\(role).ca"] == nil
             {
                 lines.append(
@@ -158,6 +163,7 @@ final class AccessSettings: Sendable {
         return lines
     }
 
+    /// Returns a warning for each `security.toml` that exists, but is not the one that was read.
     private func ignoredFiles(_ security: SecuritySettings) -> [String] {
         let further = optionsPath.map { [SecurityFile.directory(of: $0)] } ?? []
         return SecurityFile.sources.ignoredFiles(beside: security, further: further).map { path in

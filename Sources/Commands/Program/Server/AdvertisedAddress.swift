@@ -46,7 +46,7 @@ struct AdvertisedAddress: Sendable, Equatable {
             text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f && $0 != 0x2f && $0 != 0x25 })
         else { return false }
         let isNumber =
-            text.contains(":") || text.utf8.allSatisfy { $0 == 0x2e || $0 >= 0x30 && $0 <= 0x39 }
+            text.contains(":") || text.utf8.allSatisfy { $0 == 0x2e || ($0 >= 0x30 && $0 <= 0x39) }
         return !isNumber || IPAddress(text) != nil
     }
 }

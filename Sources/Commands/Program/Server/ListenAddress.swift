@@ -58,7 +58,7 @@ struct ListenAddress: Sendable, Equatable {
                 + "machine that is not loopback, or to 0.0.0.0"
         }
         func isBound(_ address: String) -> Bool {
-            bound.contains("::") || bound.contains("0.0.0.0") && !address.contains(":")
+            bound.contains("::") || (bound.contains("0.0.0.0") && !address.contains(":"))
                 || bound.contains { IPAddress($0) == IPAddress(address) }
         }
         guard !addresses.contains(where: isBound),

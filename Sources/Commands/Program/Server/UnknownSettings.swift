@@ -61,7 +61,7 @@ struct UnknownSettings {
     }
 
     private func isOff(_ name: String) -> Bool {
-        settings[name] == nil || name.hasSuffix(".enabled") && (try? settings.flag(name)) != true
+        settings[name] == nil || (name.hasSuffix(".enabled") && (try? settings.flag(name)) != true)
     }
 
     /// Returns the real settings that the author of an unknown setting may have meant to use.

@@ -24,7 +24,7 @@ struct CertsCommand: Previewable {
     private let isInPlace: Bool
     private let days: Int
     private let mode: String
-    /// The names of each host.
+    /// The names of each host, of which the first also names its directory.
     private let hosts: [[String]]
 
     init(_ flags: FlagReader) {
@@ -64,7 +64,7 @@ struct CertsCommand: Previewable {
         guard (1...CertificateDirectory.authorityDays).contains(days) else {
             throw UsageError("-days must be from 1 to \(CertificateDirectory.authorityDays)")
         }
-        guard TLSStatus.Mode(rawValue: mode) ?? .off != .off else {
+        guard let parsedMode = TLSStatus.Mode(rawValue: mode), parsedMode != .off else {
             throw UsageError("-mode must be allow, prefer or require")
         }
         guard !directory.isEmpty else { throw UsageError("-dir must not be empty") }
@@ -101,6 +101,7 @@ struct CertsCommand: Previewable {
         }
     }
 
+    /// Returns the instructions that tell the operator how to install and check the new files.
     private func nextSteps(hasNewAuthority: Bool) -> [String] {
         let root = PathText.shown(directory).shellWord
         let destination = PathText.shown(installDirectory).shellWord

@@ -125,7 +125,7 @@ enum TLSSetup {
             }
             policies.append((endpoint, new))
         }
-        if settings["tls.mode"]?.lowercased() ?? "allow" != "allow",
+        if let mode = settings["tls.mode"], mode.lowercased() != "allow",
             policies.allSatisfy({ $1.context == nil })
         {
             throw settings.error("tls.mode", "is set, but this server has no certificate")

@@ -122,7 +122,7 @@ package struct Catalog: Sendable, Hashable {
         switch change {
         case .put(var row):
             let old = self[row.id]
-            guard old?.revision ?? 0 == row.revision else { return .conflict }
+            guard (old?.revision ?? 0) == row.revision else { return .conflict }
             let added = Catalog.weight(row) - (old.map(Catalog.weight) ?? 0)
             guard added <= 0 || replicaCount + added <= Catalog.replicaLimit,
                 old != nil || volumeCount < Catalog.volumeLimit

@@ -36,7 +36,7 @@ package enum RowInvariant: String, Sendable, CaseIterable {
             guard new.stage == .established, new.mode == .epochs, old.stage != .creating else {
                 return true
             }
-            return hasNewEpoch || old.mode == .epochs && new.hasMembers(of: old)
+            return hasNewEpoch || (old.mode == .epochs && new.hasMembers(of: old))
         case .encodingsEndWithEpoch:
             return hasNewEpoch || !ready.contains(where: new.encodings.retired.contains)
         case .encodingsStayReady: return ready.allSatisfy { new.encodings[$0]?.isReady != false }
@@ -49,7 +49,7 @@ package enum RowInvariant: String, Sendable, CaseIterable {
             let count = new.members.count
             return new.stage != .established || (new.mode == .single ? count == 1 : count > 0)
         case .unequalMembersAreCompatible:
-            return new.mode == .compatibility || new.stage != .adopting && !new.hasDiverged
+            return new.mode == .compatibility || (new.stage != .adopting && !new.hasDiverged)
         case .retiredIsNotListed:
             return new.encodings.retired.allSatisfy { new.encodings[$0] == nil }
         }

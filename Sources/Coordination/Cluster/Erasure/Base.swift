@@ -1,19 +1,21 @@
 package import Model
 import ReplicaControl
 
-/// The state of the data that thin replicas read from, wherever that is stored.
+/// The state of a base, which is the data that the thin replicas of a volume read from.
+///
+/// A base is stored either in shards or in the object store. This type gives both the same answers.
 package struct Base: Sendable {
     package let encoding: Encoding
-    /// The shards, for the planners that place them and the reports that list them.
+    /// The shards, or `nil` if the base is in the object store.
     package let shards: ShardSet?
-    /// Whether nothing is known to be missing or damaged, so that other copies may go.
+    /// Whether nothing is known to be missing or damaged, so that other copies may be deleted.
     package let isComplete: Bool
     /// Whether reads are expected to succeed.
     package let isReadable: Bool
     /// Whether some files may be beyond repair.
     let isDoubtful: Bool
 
-    /// Why a replica cannot vouch for the objects, the gravest reason first.
+    /// The gravest fault that a replica reports about the objects, with that replica's server.
     let fault: (server: String, reason: ObjectFault)?
 
     init(_ encoding: Encoding, in set: ReplicaSet) {
@@ -27,26 +29,28 @@ package struct Base: Sendable {
             isDoubtful = shards.hasTooFewIntact
             return
         }
-        // The masters have no keys, so the word of the replicas takes the place of the shards' heartbeats.
+        // The masters have no keys for the bucket, so they rely on what the replicas report.
         var readers = set.members.filter { $0.base?.id == encoding.id }
         if readers.isEmpty {
             readers = set.replicas.compactMap(\.observed).filter { $0.base?.id == encoding.id }
         }
         let faults = readers.compactMap { reader in
-            reader.status?.objectFault.map { (reader.server.url, $0) }
+            reader.status?.objectFault.map { (server: reader.server.url, reason: $0) }
         }
         shards = nil
-        fault = faults.max { $0.1.code < $1.1.code }
+        fault = faults.max { $0.reason.code < $1.reason.code }
         isComplete = faults.isEmpty
         isReadable = faults.isEmpty && !readers.isEmpty
-        isDoubtful = faults.contains(where: \.1.isLoss)
+        isDoubtful = faults.contains(where: \.reason.isLoss)
     }
 
-    /// Whether members should rather use another base; an outage of the store is no reason for that.
+    /// Whether the base has lost data, so that members should use another one; an outage of the
+    /// store is no loss.
     var isLost: Bool { shards == nil ? isDoubtful : !isReadable }
 }
 
 extension Planner {
+    /// Throws unless a base can be read, for a job that needs all of its data.
     func requireReadable(_ base: Base, of set: ReplicaSet) throws(Obstacle) {
         if let shards = base.shards {
             try ShardPlanner(planner: self, set: set).requireReadable(shards)

@@ -20,7 +20,7 @@ struct ExtractionPlanner<Map: ClusterMap> {
 
     /// Whether the volume's content is in SeaweedFS's shards.
     var isUnconverted: Bool {
-        self.set.row.stage == .converting || self.set.row.mayBeginConversion && !holders.isEmpty
+        self.set.row.stage == .converting || (self.set.row.mayBeginConversion && !holders.isEmpty)
     }
 
     /// Plans a request that concerns a volume without a member, or returns `nil` for any other.
@@ -232,7 +232,7 @@ extension ReplicaSet {
     /// The encodings whose ``salvageableShards`` can restore all of their files.
     var salvageableEncodings: Set<EncodingID> {
         let complete = Dictionary(grouping: salvageableShards, by: \.encoding).filter { _, shards in
-            shards.contains { Set(shards.map(\.number)).count >= $0.status.ratio?.data ?? .max }
+            shards.contains { Set(shards.map(\.number)).count >= ($0.status.ratio?.data ?? .max) }
         }
         return Set(complete.keys)
     }

@@ -334,7 +334,9 @@ struct ShardPlanner<Map: ClusterMap> {
     /// Throws if the shards break the rule, and no move helps.
     func spreading(of shards: ShardSet) throws(Obstacle) -> Job? {
         let present = placement(of: shards)
-        guard !present.keepsRule || isSettled(shards) && mayBeStronger(present) else { return nil }
+        guard !present.keepsRule || (isSettled(shards) && mayBeStronger(present)) else {
+            return nil
+        }
         let ideal = ideal(for: shards, present.domain)
         guard ideal.strength > present.strength else {
             if present.keepsRule { return nil }
@@ -366,10 +368,10 @@ struct ShardPlanner<Map: ClusterMap> {
         let protection = placement.protection
         let ratio = placement.ratio
         let servers = map.connectedServers
-        return protection.servers < Protection.limit(of: ratio, over: servers.count)
-            || protection.hosts < protection.servers
-                && protection.hosts
-                    < Protection.limit(of: ratio, over: Set(servers.map(\.groups.host)).count)
+        if protection.servers < Protection.limit(of: ratio, over: servers.count) { return true }
+        guard protection.hosts < protection.servers else { return false }
+        let hosts = Set(servers.map(\.groups.host)).count
+        return protection.hosts < Protection.limit(of: ratio, over: hosts)
     }
 
     /// Plans to move a shard for balance, unless the volume would then survive less.

@@ -82,7 +82,7 @@ package struct Remedies<Map: ClusterMap> {
     private func repair(of volume: VolumeHealth) -> [JobRequest] {
         // The target of a running copy is no longer eligible for another. An encode, too, ends with copies.
         if let job = volume.job,
-            job.kind.isRepair || volume.set.row.isResizing && job.target != nil
+            job.kind.isRepair || (volume.set.row.isResizing && job.target != nil)
         {
             return [.repair]
         }

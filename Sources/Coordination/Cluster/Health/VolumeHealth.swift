@@ -102,6 +102,7 @@ package struct VolumeHealth: Sendable {
         }
     }
 
+    /// Adds the issues that concern the number of members and where they are.
     private mutating func checkMembership() {
         if set.members.isEmpty {
             add(set.replicas.contains { $0.observed != nil } ? .onlyStale : .lost)
@@ -115,6 +116,7 @@ package struct VolumeHealth: Sendable {
         }
     }
 
+    /// Adds the issues of one member.
     private mutating func checkMember(_ member: ObservedReplica) {
         let info = member.info
         let row = set.row
@@ -132,13 +134,13 @@ package struct VolumeHealth: Sendable {
         } else if row.mode == .epochs, member.status?.hasUnreplicatedChanges == true {
             add(.unreplicatedChanges, member)
         } else if !set.isActive(member) || ReplicaEvidence(set).newestEpoch(of: member) > row.epoch
-            || !member.supports(.directives) && member.isHeld || set.awaitsStatus(of: member)
+            || (!member.supports(.directives) && member.isHeld) || set.awaitsStatus(of: member)
             || row.isStranded(member)
         {
             add(note?.failing.contains(member.directory) == true ? .failing : .inactive, member)
         } else if info.collection != row.collection || info.ttl != row.ttl
-            || info.replication != row.replication
-                && set.members.count >= row.replication.writeQuorum
+            || (info.replication != row.replication
+                && set.members.count >= row.replication.writeQuorum)
         {
             // A lone replica keeps its replication until a second one has joined.
             add(.settingsDiffer, member)
@@ -152,15 +154,16 @@ package struct VolumeHealth: Sendable {
         let members = self.set.members
         let incomplete = members.count { $0.status?.isIncomplete == true }
         let sound = members.count {
-            $0.status?.isIncomplete != true && $0.status?.damagedFiles ?? 0 == 0
+            $0.status?.isIncomplete != true && ($0.status?.damagedFiles ?? 0) == 0
         }
         guard sound == 0, !members.isEmpty else { return false }
         if members.count == 1 || incomplete == members.count { return true }
-        // The members may have different files damaged. A repair that achieves anything begins the
-        // count anew, so a second try means that the last one found nothing to copy.
-        return note?.errors[.heal] == nil && note?.backOffs[.heal]?.tries ?? 0 > 1
+        // The members may have different files damaged. A repair that achieves anything resets the
+        // count of tries, so a second try means that the last one found nothing to copy.
+        return note?.errors[.heal] == nil && (note?.backOffs[.heal]?.tries ?? 0) > 1
     }
 
+    /// Adds the issues of a volume that is in compatibility mode.
     private mutating func checkMode() {
         guard let cause = compatibilityCause, !set.members.isEmpty else { return }
         if set.row.hasDiverged {
@@ -187,6 +190,7 @@ package struct VolumeHealth: Sendable {
         }
     }
 
+    /// Adds the issues of an encoded volume's shards and thin replicas.
     private mutating func checkShards() {
         guard !set.shards.isEmpty || !set.row.encodings.isEmpty else { return }
         for base in set.shardSets {
@@ -213,11 +217,12 @@ package struct VolumeHealth: Sendable {
         }
     }
 
+    /// Adds an issue for each replica that is left of a deleted volume.
     private mutating func checkDeleted() {
         for replica in set.replicas {
             guard let observed = replica.observed else { continue }
             // A retired replica was already removed, so this one may be another volume with its id.
-            let isUnexpected = replica.role == nil || replica.role == .retired && job == nil
+            let isUnexpected = replica.role == nil || (replica.role == .retired && job == nil)
             add(isUnexpected && observed.info.files > 0 ? .orphan : .stale, observed)
         }
     }

@@ -3,10 +3,12 @@ import Model
 import Platform
 import ReplicaControl
 
-/// Decides what a volume is due for by its age: a move to another disk type, an encoding, and the tier.
+/// Decides which step a volume is due for at its age: a move to another disk type, an encode or a
+/// tiering.
 ///
-/// The decision rests on the rule, the row, heartbeats and the time, so no progress is stored. The
-/// patrol comes by often enough, so a volume that is not due, or cannot take its step, needs no timer.
+/// The decision needs only the rule, the catalog's row, heartbeats and the time, so no progress is
+/// stored. The scheduler's patrol visits every volume often enough that one which is not due, or
+/// cannot take its step, needs no timer.
 struct LifeCycle<Map: ClusterMap> {
     enum DueStep: Equatable {
         case move(to: String)
@@ -17,7 +19,7 @@ struct LifeCycle<Map: ClusterMap> {
         case tier
     }
 
-    /// How far a file may be dated ahead of the leader's clock before its date is ignored.
+    /// How many seconds a file may be dated ahead of the leader's clock before its date is ignored.
     private static var toleratedLead: UInt64 { 3600 }
 
     let planner: Planner<Map>
@@ -39,25 +41,29 @@ struct LifeCycle<Map: ClusterMap> {
         return moved > 0 && moved < self.set.members.count
     }
 
-    /// The disk type for a volume without files that has to leave its disk, if the rule names one.
+    /// The disk type to which a volume without files goes if it has to leave its disk, if the rule
+    /// names one.
     var refugeWhileEmpty: String? {
         self.set.hasFiles ? nil : rule?.moveTo
     }
 
-    /// The seconds for which the volume may stay empty, or `nil` if it is kept.
+    /// For how many seconds the volume may stay empty before it is deleted, or `nil` if it is kept.
     ///
-    /// A volume with a TTL normally expires with its last file. One that the rule has moved, and a
-    /// vacuum has emptied, is on a disk type that gets no uploads.
+    /// A volume with a TTL normally expires with its last file. A volume without one is deleted
+    /// only if its rule has moved it and a vacuum has emptied it, because its disk type gets no
+    /// uploads.
     var emptyLifetime: UInt64? {
         let set = self.set
         guard set.row.ttl.isNone else { return set.row.ttl.seconds }
-        guard let rule, rule.moveTo == set.row.diskType, rule.moveTo != rule.diskType ?? "",
+        guard let rule, rule.moveTo == set.row.diskType, rule.moveTo != (rule.diskType ?? ""),
             set.row.encodings.listed.isEmpty,
             set.members.allSatisfy({ $0.info.compactRevision > 0 })
         else { return nil }
         return rule.moveAfterSeconds
     }
 
+    /// Whether the rule has a tier step that the volume has not taken, and no other encoding is
+    /// under way.
     private var awaitsTier: Bool {
         rule?.tierAfterSeconds != nil && !self.set.isTiered
             && self.set.row.encodings.listed.count == (self.set.isEncoded ? 1 : 0)
@@ -70,11 +76,12 @@ struct LifeCycle<Map: ClusterMap> {
         planner.scheduler.arrivals[self.set.id]?.isHeld(at: planner.conditions.now) ?? false
     }
 
+    /// The step that the volume is old enough for, whether or not it can run.
     var dueStep: DueStep? {
         guard !isArriving else { return nil }
         let set = self.set
         let quiet = planner.scheduler.settings.encodeAfter
-        // A volume that is old enough skips the earlier steps, which may lack room.
+        // A volume that is old enough for the tier skips the earlier steps, which may lack room.
         if awaitsTier, !isHalfMoved,
             isAsOld(as: rule?.tierAfterSeconds)
                 || planner.scheduler.earlyMoves.contains(set, for: .tier)
@@ -84,7 +91,7 @@ struct LifeCycle<Map: ClusterMap> {
         guard rule != nil || quiet != nil, set.row.encodings.listed.isEmpty, !set.isEncoded else {
             return nil
         }
-        // Shards stay on their disk type, so no encoding may overtake a move.
+        // Shards stay on their disk type, so the move must come before the encode.
         if let type = rule?.moveTo, set.members.contains(where: { $0.diskType != type }) {
             let isDue =
                 isHalfMoved || isAsOld(as: rule?.moveAfterSeconds)
@@ -99,7 +106,8 @@ struct LifeCycle<Map: ClusterMap> {
         return isQuiet && Intake(set, in: planner.map).isNearlyFull ? .encodeFullVolume : nil
     }
 
-    /// Returns whether the volume has files, and no upload, overwrite or decode is more recent.
+    /// Returns whether the volume has files, and its last upload, overwrite or decode is at least
+    /// `seconds` ago.
     private func isAsOld(as seconds: UInt64?) -> Bool {
         guard let seconds, set.hasFiles else { return false }
         let conditions = planner.conditions
@@ -109,14 +117,15 @@ struct LifeCycle<Map: ClusterMap> {
             }
             return files >= fileCount && conditions.now - since >= .seconds(seconds)
         }
-        let now =
-            Int64(clamping: conditions.trustedTime.seconds)
+        let now = Int64(clamping: conditions.trustedTime.seconds)
         let decodedAt = Int64(clamping: set.row.encodings.decodedAt ?? 0)
-        return set.members.map(\.info.modifiedAtSecond).reduce(decodedAt, max) <= now
-            - Int64(clamping: seconds)
+        let changedAt = set.members.map(\.info.modifiedAtSecond).reduce(decodedAt, max)
+        return changedAt <= now - Int64(clamping: seconds)
     }
 
-    /// Whether a clock was ahead during an upload, so that the leader has to time the volume itself.
+    /// Whether the last upload is dated in the future, because a server's clock was ahead.
+    ///
+    /// The leader then measures the age itself, from when it last saw the number of files rise.
     private var isMisdated: Bool {
         let latest = Int64(clamping: planner.conditions.wallSeconds + Self.toleratedLead)
         return self.set.members.contains { $0.info.modifiedAtSecond > latest }
@@ -125,6 +134,8 @@ struct LifeCycle<Map: ClusterMap> {
     private var fileCount: UInt64 { self.set.members.map(\.info.fileCount).max() ?? 0 }
 
     /// Returns the job for the step that is due, if it can start.
+    ///
+    /// `note` records why a rule's step is blocked, and the age of a misdated volume.
     func nextJob(_ note: inout VolumeSchedulingState) -> Job? {
         let now = planner.conditions.now
         let since = note.misdated.flatMap { $0.files >= fileCount ? $0.since : nil }
@@ -142,7 +153,8 @@ struct LifeCycle<Map: ClusterMap> {
         guard step == .encodeFullVolume else {
             do {
                 var job = try plan(step)
-                // A move that has begun does not yield, because its reservations end soon after a job.
+                // A half-finished move must not yield to other jobs, because its reserved room is
+                // released soon after each job.
                 job?.followsRule = !isHalfMoved
                 return job
             } catch {
@@ -154,7 +166,8 @@ struct LifeCycle<Map: ClusterMap> {
             let job = try planner.plan(.encode(nil, force: false), for: set.id)
             return isWorthwhile(job) ? job : nil
         } catch {
-            // No rule lists this obstacle. A failed job shows it to the operator, and backs off.
+            // Status lists obstacles only for rules. A job that fails shows this one to the
+            // operator, and backs off.
             guard error.kind == .refused else { return nil }
             return Job(.encode, set, [.plan(.encoding(planner.usualRatio(of: set)))])
         }
@@ -166,7 +179,7 @@ struct LifeCycle<Map: ClusterMap> {
             ? "the shards of other volumes are repaired first" : nil
     }
 
-    /// Returns whether the volume can be tiered, or every member has a place on the rule's disk type.
+    /// Returns whether a tiering, or else the rule's move, could be planned now.
     func canTake(_ kind: Job.Kind) -> Bool {
         let step = kind == .tier ? DueStep.tier : rule?.moveTo.map { .move(to: $0) }
         return !isArriving && step.flatMap { try? plan($0) } != nil
@@ -191,7 +204,7 @@ struct LifeCycle<Map: ClusterMap> {
         return note?.errors[step.kind] ?? lock
     }
 
-    /// Returns `nil` for an encode that is not worthwhile.
+    /// Plans a step, and returns `nil` for an encode that is not worthwhile.
     private func plan(_ step: DueStep) throws(Obstacle) -> Job? {
         if step == .tier { return try planner.plan(.tier, for: set.id) }
         if case .move(let type) = step {
@@ -205,9 +218,10 @@ struct LifeCycle<Map: ClusterMap> {
         return isWorthwhile(job) ? job : nil
     }
 
-    /// A single replica gains protection from its shards, but several gain only space.
+    /// Returns whether an encode gains anything: protection for a single replica, or space for
+    /// several.
     private func isWorthwhile(_ encode: Job) -> Bool {
-        set.wanted == 1 || encode.diskBytes?.after ?? 0 < Footprint(set).plain(copies: set.wanted)
+        set.wanted == 1 || (encode.diskBytes?.after ?? 0) < Footprint(set).plain(copies: set.wanted)
     }
 }
 

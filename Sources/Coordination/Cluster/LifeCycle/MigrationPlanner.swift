@@ -21,7 +21,7 @@ struct MigrationPlanner<Map: ClusterMap> {
     /// Plans the next move that an operator's request needs, or returns `nil` if none is left.
     func requestedMove() throws(Obstacle) -> Job? {
         guard set.members.contains(where: { $0.diskType != set.diskType }) else { return nil }
-        guard !set.isEncoded || set.isTiered && set.shards.isEmpty else {
+        guard !set.isEncoded || (set.isTiered && set.shards.isEmpty) else {
             throw Obstacle(
                 .refused,
                 "shards stay on their disk type: decode it first (weed volume decode \(set.id))")

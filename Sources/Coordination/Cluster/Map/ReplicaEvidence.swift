@@ -55,7 +55,7 @@ struct ReplicaEvidence {
             !status.isWitness, let own = Self.storedEpoch(status, authority: set.authority)
         else { return false }
         return others.compactMap(\.status).contains {
-            !$0.isIncomplete && Self.storedEpoch($0, authority: set.authority) ?? 0 > own
+            !$0.isIncomplete && (Self.storedEpoch($0, authority: set.authority) ?? 0) > own
         }
     }
 
@@ -66,8 +66,8 @@ struct ReplicaEvidence {
         self.set.hasUnseenMembers
             && self.set.members.compactMap(\.status).contains {
                 $0.hasUsedEpochs
-                    || $0.storedEpoch != 0
-                        && Self.storedEpoch($0, authority: self.set.authority) == nil
+                    || ($0.storedEpoch != 0
+                        && Self.storedEpoch($0, authority: self.set.authority) == nil)
             }
     }
 
@@ -128,7 +128,7 @@ extension VolumeRow {
             self[replica.directory] == .excluded
             && replica.formerDirectory.flatMap { self[$0] } == .retired
         return status.hasUnreplicatedChanges || replica.hasOpenedAlone
-            || status.movedFrom != 0 && !isFollowed
+            || (status.movedFrom != 0 && !isFollowed)
     }
 
     /// Drops the missing members; only a witness shows that the others have all their changes.

@@ -252,7 +252,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         let responsive = responsive
         guard row.mode != .compatibility else { return !responsive.isEmpty && missing.isEmpty }
         return responsive.contains(where: \.isWitness)
-            || !responsive.isEmpty && responsive.count == row.members.count
+            || (!responsive.isEmpty && responsive.count == row.members.count)
     }
 
     /// Whether a member has lost part of its data, and a witness has all of it.
@@ -350,7 +350,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package var isAssignable: Bool {
         isLive && members.count == wanted && !hasMissing && row.encodings.listed.isEmpty
             && !isEncoded
-            && members.allSatisfy { !$0.server.isSilent && $0.status?.standby ?? 0 == 0 }
+            && members.allSatisfy { !$0.server.isSilent && ($0.status?.standby ?? 0) == 0 }
             && !members.contains { failingPeer(of: $0) != nil }
     }
 

@@ -2,7 +2,8 @@ import Allocation
 import Model
 package import ReplicaControl
 
-/// Identifies the groups of servers that fail together with a server.
+/// Identifies the host, rack and data center of a server by numbers, which are equal for servers
+/// that fail together.
 struct FailureGroups: Sendable {
     let server, host, rack, dataCenter: UInt64
 
@@ -24,9 +25,10 @@ struct FailureGroups: Sendable {
 }
 
 extension Protection {
-    /// Computes the protection of pieces on these servers, any `needed` of which have all data.
+    /// Computes the protection of replicas or shards on these servers, any `needed` of which have
+    /// all data.
     ///
-    /// `quorum` is the number that a change needs, if that is another.
+    /// `quorum` is the number that a change needs, if that differs from `needed`.
     init(of holders: [ConnectedServer], needed: Int, quorum: Int? = nil) {
         self.init(needed: needed, quorum: quorum) { unit in
             var sizes: [UInt64: Int] = [:]
@@ -47,10 +49,11 @@ extension ReplicaSet {
         }
     }
 
-    /// Whether the complete shards depend on one host, which full replicas in their place would not.
+    /// Whether an encode has made a replicated volume depend on one host, although its servers are
+    /// on several.
     package var hasGivenUpHost: Bool {
-        guard row.encodings.plainReplication?.copies ?? 1 > 1, let base = base?.shards,
-            base.isComplete,
+        let formerCopies = row.encodings.plainReplication?.copies ?? 1
+        guard formerCopies > 1, let base = base?.shards, base.isComplete,
             Set((members.map(\.server) + base.intact.map(\.server)).map(\.groups.host)).count > 1
         else { return false }
         let protection = base.protection

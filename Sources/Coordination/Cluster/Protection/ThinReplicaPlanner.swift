@@ -40,7 +40,7 @@ struct ThinReplicaPlanner<Map: ClusterMap> {
         let isFirst = row.encodings.plainReplication == nil
         guard isFirst || !choice.isSufficient, let best = best(choice, near: placement.holders),
             best.copies >= row.replication.copies,
-            choice.isStronger(best) || isFirst && best.copies > row.replication.copies
+            choice.isStronger(best) || (isFirst && best.copies > row.replication.copies)
         else { return row.replication }
         return best
     }

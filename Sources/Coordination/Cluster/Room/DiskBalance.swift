@@ -41,7 +41,7 @@ struct DiskBalance<Map: ClusterMap> {
                 isAllowed(set),
                 set.row[replica.directory] == .member,
                 planner.canMoveWithinServer(replica, of: set),
-                planner.room(on: server, for: set).disk(directory)?.space.usableBytes ?? 0
+                (planner.room(on: server, for: set).disk(directory)?.space.usableBytes ?? 0)
                     > replica.movedSize
             else { continue }
             return planner.move(.balance, replica, of: set, toDirectory: directory)
@@ -51,6 +51,7 @@ struct DiskBalance<Map: ClusterMap> {
 }
 
 extension DiskRoom {
+    /// Returns the share of the disk that is used, after adding `bytes`.
     fileprivate func fill(adding bytes: Double = 0) -> Double {
         (Double(usedBytes) + bytes) / max(1, Double(usedBytes) + Double(space.usableBytes))
     }

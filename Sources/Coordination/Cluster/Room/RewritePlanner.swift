@@ -24,7 +24,7 @@ struct RewritePlanner<Map: ClusterMap> {
     ///
     /// A volume without files needs no room, because a server's reserve file holds what is left.
     private func bytes(for member: ObservedReplica) -> UInt64 {
-        let isRewritten = member.base != nil || isTemporary && member.info.deletedByteCount > 0
+        let isRewritten = member.base != nil || (isTemporary && member.info.deletedByteCount > 0)
         return isRewritten && set.hasFiles ? member.rewrittenSize : 0
     }
 

@@ -97,7 +97,7 @@ struct Room {
     var usableBytes: UInt64 { fileSystems.reduce(0) { $0 + $1.usableBytes } }
 
     func disk(_ directory: DirectoryID) -> DiskRoom? {
-        disks.first { $0.directory ?? directory == directory }
+        disks.first { $0.directory == nil || $0.directory == directory }
     }
 
     /// Returns the directory that has the most room for a new replica.

@@ -40,7 +40,10 @@ struct RoomClaims: Sendable {
     private struct Entry {
         let volume: VolumeID
         let claim: RoomClaim
+        /// When the claim ends; `nil` while its job runs.
         var expiresAt: Duration?
+
+        func isValid(at now: Duration) -> Bool { expiresAt.map { $0 >= now } ?? true }
     }
 
     private var entries: [ServerKey: [Entry]] = [:]
@@ -48,7 +51,7 @@ struct RoomClaims: Sendable {
     var isEmpty: Bool { entries.isEmpty }
 
     func on(_ server: ServerKey, now: Duration) -> [RoomClaim] {
-        entries[server]?.filter { $0.expiresAt ?? now >= now }.map(\.claim) ?? []
+        entries[server]?.filter { $0.isValid(at: now) }.map(\.claim) ?? []
     }
 
     mutating func add(_ job: Job) {
@@ -68,7 +71,7 @@ struct RoomClaims: Sendable {
     }
 
     mutating func removeExpired(now: Duration) {
-        entries = entries.mapValues { $0.filter { $0.expiresAt ?? now >= now } }.filter {
+        entries = entries.mapValues { $0.filter { $0.isValid(at: now) } }.filter {
             !$1.isEmpty
         }
     }

@@ -213,7 +213,7 @@ package struct Balance: Sendable {
             let job = disks.move { set in
                 moved[set.id].map { now - $0 >= Balance.restTime } ?? true
                     && scheduler.running[set.id] == nil
-                    && scheduler.notes[set.id]?.backOffs[.balance]?.retryAt ?? .zero <= now
+                    && (scheduler.notes[set.id]?.backOffs[.balance]?.retryAt ?? .zero) <= now
             }
             if let job { return job }
         }
@@ -343,7 +343,7 @@ extension Planner {
     ) throws(Obstacle) -> Job {
         let id = item.volume
         guard let set = ReplicaSet(id, in: map),
-            scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero <= conditions.now
+            (scheduler.notes[id]?.backOffs[.balance]?.retryAt ?? .zero) <= conditions.now
         else { throw Obstacle(.refused, "it cannot be moved now") }
         let job =
             item.isShard

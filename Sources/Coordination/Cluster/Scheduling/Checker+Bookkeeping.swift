@@ -120,7 +120,7 @@ extension Checker {
         let foreignReplicas = set.members.filter {
             // Changes that the replica still remembers make a reconfiguration compare the members.
             hasFilesOfAnotherServer($0)
-                || note.isBackFromBeingAlone($0) && $0.status?.hasUnreplicatedChanges == false
+                || (note.isBackFromBeingAlone($0) && $0.status?.hasUnreplicatedChanges == false)
         }
         guard !foreignReplicas.isEmpty, foreignReplicas.count < row.members.count else { return }
         for foreignReplica in foreignReplicas { row.unlist(foreignReplica.directory) }
@@ -138,7 +138,7 @@ extension Checker {
     /// Resolves an interrupted creation: deletes the volume, or adopts it if it already has files.
     private func endCreation(_ row: inout VolumeRow) {
         guard row.stage == .creating else { return }
-        if set.replicas.contains(where: { $0.observed?.info.fileCount ?? 0 > 0 }) {
+        if set.replicas.contains(where: { ($0.observed?.info.fileCount ?? 0) > 0 }) {
             row.restartAdoption()
             for replica in set.leftovers { row.admit(replica.directory) }
         } else {

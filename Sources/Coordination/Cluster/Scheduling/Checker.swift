@@ -60,8 +60,8 @@ struct Checker<Map: ClusterMap> {
         if let job = erasure.progress(&note) { return job }
         do throws(Obstacle) {
             if var job = try redundancy() {
-                job.isUrgent =
-                    set.members.count == 1 && !set.row.isResizing || rebuild?.isUrgent == true
+                let hasLastMember = set.members.count == 1 && !set.row.isResizing
+                job.isUrgent = hasLastMember || rebuild?.isUrgent == true
                 return job
             }
         } catch {
@@ -239,7 +239,7 @@ struct Checker<Map: ClusterMap> {
         guard set.isCatalogEnabled else { return comparison() ?? expiry() }
         if set.members.contains(where: { $0.status?.hasFingerprints == false }),
             set.supports(.directives),
-            set.row.mode == .compatibility && set.members.count > 1
+            (set.row.mode == .compatibility && set.members.count > 1)
                 || map.catalog.site.state.role != .none,
             let job = job(
                 .prepare, set.members.count > 1 ? [.prepare, .heal] : [.prepare], load: .scan)
@@ -316,7 +316,7 @@ extension ReplicaSet {
     /// Whether the volume can leave compatibility mode as soon as its members compare equal.
     var canLeaveCompatibility: Bool {
         supports(.directives) && missing.isEmpty && responsive.count == members.count
-            && (members.count >= wanted || row.stage == .established && !members.isEmpty)
+            && (members.count >= wanted || (row.stage == .established && !members.isEmpty))
             && members.allSatisfy { member in
                 members.count == 1
                     || member.status.map { $0.hasFingerprints && $0.hints == 0 } == true

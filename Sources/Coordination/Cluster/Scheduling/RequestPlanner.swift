@@ -54,7 +54,7 @@ struct RequestPlanner<Map: ClusterMap> {
         guard let set = ReplicaSet(includingShards: id, in: map) else {
             throw Obstacle(.notFound, "volume \(id) is not on any connected server")
         }
-        guard id <= map.acceptedVolumeID || set.hasOnlyShards && request.removesShards else {
+        guard id <= map.acceptedVolumeID || (set.hasOnlyShards && request.removesShards) else {
             return try planOutsideCatalog(request, for: set)
         }
         guard !set.isProvisional else { throw Obstacle(.busy, "volume \(id) is being adopted") }
@@ -274,7 +274,7 @@ struct RequestPlanner<Map: ClusterMap> {
             $0.role != .member || $0.directory == id || $0.server?.supports(.directives) == false
         }
         // Nothing can be proven for a deleted volume, or for the last replica that a tool deletes.
-        let rule = rule == .proof && (!set.isLive || isTool && isLast) ? .force : rule
+        let rule = rule == .proof && (!set.isLive || (isTool && isLast)) ? .force : rule
         guard rule != .proof || set.members.contains(where: { $0.directory != id }) else {
             throw Obstacle(
                 .refused,

@@ -184,7 +184,7 @@ package struct Scheduler: Sendable {
         } catch {
             // Queue a refused request if a job is running, since that job may remove the obstacle.
             isRefused = error.kind == .refused
-            guard error.kind == .busy || isRefused && running[id] != nil else { throw error }
+            guard error.kind == .busy || (isRefused && running[id] != nil) else { throw error }
             job.error = error.description
             job.isQueued = error.isQueue
         }
@@ -248,7 +248,7 @@ package struct Scheduler: Sendable {
             started.append(start(job, conditions))
         }
         let hasNewRequests = waiting.last.map { $0.id >= firstNewRequest } ?? false
-        let hasMore = hasNewRequests || !dirty.isEmpty && hasRoom(.light, on: [])
+        let hasMore = hasNewRequests || (!dirty.isEmpty && hasRoom(.light, on: []))
         let times = [timers.earliest, sweep.due, balance.resumeAt].compactMap(\.self)
         return (started, hasMore ? max(conditions.now, nextCheck) : times.reduce(nextPatrol, min))
     }
@@ -260,7 +260,7 @@ package struct Scheduler: Sendable {
         {
             return
         }
-        guard let first = sweep.next, sweep.due ?? .zero <= conditions.now else { return }
+        guard let first = sweep.next, (sweep.due ?? .zero) <= conditions.now else { return }
         let due = conditions.now + Scheduler.sweepPause
         sweep = .running(next: first, due: due)
         // Volumes that are already dirty take priority over the sweep.
@@ -433,8 +433,8 @@ package struct Scheduler: Sendable {
     /// Returns whether a slot is free; `inFirstHalf` leaves the other half of them to other jobs.
     func hasRoom(_ load: Load, on servers: [ServerKey], inFirstHalf: Bool = false) -> Bool {
         func share(of limit: Int) -> Int { inFirstHalf ? (limit + 1) / 2 : limit }
-        return loads[load] ?? 0 < share(of: load.limits.cluster)
-            && servers.allSatisfy { serverLoads[$0]?[load] ?? 0 < share(of: load.limits.server) }
+        return (loads[load] ?? 0) < share(of: load.limits.cluster)
+            && servers.allSatisfy { (serverLoads[$0]?[load] ?? 0) < share(of: load.limits.server) }
     }
 
     // MARK: Job lifecycle

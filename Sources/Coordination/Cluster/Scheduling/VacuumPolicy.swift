@@ -5,7 +5,8 @@ import ReplicaControl
 
 /// Decides at which share of garbage the periodic vacuum compacts a volume.
 struct VacuumPolicy<Map: ClusterMap> {
-    /// The threshold for a volume that is about to expire, so that a vacuum copies little in vain.
+    /// The threshold for a volume that is about to expire, whose vacuum would mostly copy files in
+    /// vain.
     private static var lateThreshold: Double { 0.8 }
 
     let map: Map
@@ -32,7 +33,8 @@ struct VacuumPolicy<Map: ClusterMap> {
         return share > threshold(for: set)
     }
 
-    /// Returns whether the whole volume expires within the time for which it took files.
+    /// Returns whether the whole volume expires within a fifth of its TTL, which is the time for
+    /// which it took files.
     private func expiresSoon(_ set: ReplicaSet) -> Bool {
         guard let window = Intake.window(ttl: set.row.ttl, diskType: "", under: nil),
             let newest = set.members.map(\.info.modifiedAtSecond).max(),
@@ -52,7 +54,7 @@ extension Scheduler {
             map: map, conditions: conditions, usual: settings.garbageThreshold)
         let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
         let ids = rows.map(\.id).filter { id in
-            notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero <= conditions.now && policy.isDue(id)
+            (notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero) <= conditions.now && policy.isDue(id)
         }
         return (ids, rows.count < Scheduler.pageLimit ? nil : rows.last.map { $0.id + 1 })
     }

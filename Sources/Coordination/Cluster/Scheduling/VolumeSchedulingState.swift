@@ -129,7 +129,7 @@ package struct VolumeSchedulingState: Sendable {
     }
 
     /// Returns whether a status predates the fence recorded in `resets`.
-    func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < resets[status.openID] ?? 0 }
+    func isOutdated(_ status: ReplicaStatus) -> Bool { status.epoch < (resets[status.openID] ?? 0) }
 
     /// Returns whether a replica is back from a time when it was alone, by a current heartbeat.
     func isBackFromBeingAlone(_ replica: ObservedReplica) -> Bool {

@@ -10,19 +10,22 @@ package protocol SiteResources: Sendable {
     /// The addresses that the masters advertise.
     var masters: [PeerAddress] { get }
     var defaultReplication: ReplicaPlacement { get }
-    /// The committed note.
+    /// The note that the masters have committed.
     var note: SiteNote { get }
     /// Commits what `change` makes of the note; no other change comes in between.
     func changeNote(_ change: (SiteNote) -> SiteNote) async throws(StepError)
     /// Ensures that no master gives out these ids, or smaller ones, from now on.
     func raise(to ids: UsedIDs) async throws(StepError)
-    /// Skips the volume ids that a site out of reach may have given out.
+    /// Skips the volume ids that an unreachable partner may have given out.
     func skipVolumeIDs() async throws(StepError)
     /// Creates a volume with the entry's id, collection and TTL, placed by this site's rules.
     func createVolume(_ entry: CatalogEntry) async throws(StepError)
 }
 
-/// A leader's part in a mirror: it describes the site, and owns every change of its role.
+/// The leader's part in a mirror: it describes its site, and decides every change of the site's
+/// role.
+///
+/// The role is stored in the catalog's ``SiteRecord``. The partner is the other site of the mirror.
 package struct SiteKeeper: Sendable {
     /// How far the stored time of the last sync may fall behind, in microseconds.
     private static let commitMicros: UInt64 = 5_000_000
@@ -45,7 +48,9 @@ package struct SiteKeeper: Sendable {
         }
     }
 
-    /// Takes a process's report, and describes the site with the rows that have changed after `cursor`.
+    /// Accepts a mirror process's report, if any, and describes the site.
+    ///
+    /// The overview includes the catalog's rows that have changed after `cursor`.
     package func describe(after cursor: ChangeCursor?, taking report: MirrorReport?)
         async throws(StepError) -> SiteOverview
     {
@@ -66,6 +71,8 @@ package struct SiteKeeper: Sendable {
         overview.profileDigest = profile.digest
         overview.partnerDigest = note.partner?.digest ?? 0
         overview.keyAtPromotion = note.largestKey
+        // A mirror process asks several times a second, so it gets only the digests of the
+        // profiles.
         if report == nil {
             overview.profile = profile
         } else {
@@ -98,12 +105,14 @@ package struct SiteKeeper: Sendable {
         return overview
     }
 
+    /// Stores what a report says, if its process holds the lease.
     private func take(_ report: MirrorReport) async throws(StepError) {
         let (catalog, now) = try current()
         let old = catalog.site
         guard old.state.role != .none, memory.take(report, old, now) else { return }
         try await resources.raise(to: report.partnerIDs)
-        // The note comes first, because the stored lag says nothing of its findings.
+        // The note is stored first. Otherwise the next leader could show a new lag without the
+        // deleted volumes and damaged files that belong to it.
         try await updateNote(in: old.state) { note in
             note.partner = report.partner ?? note.partner
             if report.syncedAt != nil { note.findings = report.findings.beyondLag }
@@ -123,7 +132,9 @@ package struct SiteKeeper: Sendable {
         try await resources.changeNote { $0.updated(in: state, update) }
     }
 
-    /// Makes a standby's lag unknown before it gives up a volume, because no process may be there to notice.
+    /// Makes a standby's lag unknown before the standby gives up a volume.
+    ///
+    /// The leader does this itself, because no mirror process may be running to notice the loss.
     static func noteLoss(of id: VolumeID, _ environment: any ClusterEnvironment)
         async throws(StepError)
     {
@@ -134,12 +145,15 @@ package struct SiteKeeper: Sendable {
         try environment.siteMemory.noteLoss(old, at: now)
         var new = old
         new.syncedAt = 0
-        // If a report has changed the record meanwhile, the next one stores what the memory says.
+        // This commit does nothing if a report has changed the record meanwhile. The next report
+        // then stores the unknown lag from the memory.
         _ = try await environment.commit([.replaceSite(old, with: new)])[0].get()
     }
 
+    /// Carries out a request, or throws if the site's role is no longer the one that it expects.
     package func perform(_ request: SiteRequest) async throws(StepError) {
-        // The time of the last sync may be committed in between.
+        // The commit is retried, because a report may store a newer time of the last sync in
+        // between.
         for _ in 0..<8 {
             let (catalog, now) = try current()
             guard catalog.site.state == request.expected else { break }
@@ -155,16 +169,20 @@ package struct SiteKeeper: Sendable {
         throw StepError(.stale, "its role has changed meanwhile: try again")
     }
 
-    /// Does what has to precede a change of the record, and returns the new record, if any.
+    /// Checks a request against the current role, and returns the record to commit.
+    ///
+    /// It first raises the ids that the new role needs. A request that concerns a single volume is
+    /// carried out here, and returns `nil`.
     private func prepare(_ request: SiteRequest, _ catalog: Catalog, _ now: SiteMemory.Now)
         async throws(StepError) -> SiteRecord?
     {
         let old = catalog.site.state
         var new = memory.updating(catalog.site, now)
+        // A standby that has no complete copy may join again.
+        let isUnattached = old.role == .none || (old.role == .standby && new.syncedAt == 0)
         switch (request.change, old.role) {
         case (.join(let state, let maxLag, let isSeeded), _)
-        where state.isNewer(than: old)
-            && (old.role == .none || old.role == .standby && new.syncedAt == 0):
+        where state.isNewer(than: old) && isUnattached:
             new = SiteRecord()
             new.state = state
             new.maxLagSeconds = maxLag
@@ -181,7 +199,8 @@ package struct SiteKeeper: Sendable {
         case (.follow(let isResolved), .fenced):
             new.state.role = .standby
             if isResolved { new.baselineAt = now.wallMicros }
-        // A promotion is repeated only to complete the note.
+        // A repeated promotion changes nothing but the note, which the first one may have failed to
+        // store.
         case (.promote(old.generation, _), .primary): break
         case (.promote(let generation, let isPlanned), _)
         where old.role != .primary && generation > old.generation && generation % 2 == old.side:
@@ -226,7 +245,8 @@ package struct SiteKeeper: Sendable {
         return new
     }
 
-    /// Takes over a role that a volume server knows, and that these masters have lost.
+    /// Adopts a role that a volume server has stored, if it is newer than the one that these
+    /// masters know.
     package func adopt(_ state: SiteState) async throws(StepError) {
         let old = try current().catalog.site
         guard state.isNewer(than: old.state) else { return }
@@ -237,6 +257,7 @@ package struct SiteKeeper: Sendable {
         _ = try await commit(new, replacing: old)
     }
 
+    /// Skips to a band of file keys that the partner cannot have used.
     private func jump(_ state: inout SiteState) async throws(StepError) {
         state.firstKey = state.keyAfterJump(from: resources.usedIDs.key)
         try await resources.raise(to: UsedIDs(key: state.firstKey))
@@ -261,6 +282,7 @@ package struct SiteKeeper: Sendable {
         if let kind = job.failure { throw StepError(kind, job.error) }
     }
 
+    /// Replaces the record, and returns `false` if it is no longer `old`.
     private func commit(_ new: SiteRecord, replacing old: SiteRecord) async throws(StepError)
         -> Bool
     {

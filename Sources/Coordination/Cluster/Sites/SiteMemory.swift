@@ -3,10 +3,11 @@ import Model
 package import ReplicaControl
 import Synchronization
 
-/// What one leader has heard from mirror processes, and so the owner of the lag.
+/// What one leader has heard from mirror processes, from which it computes the lag.
 ///
-/// A process can only name a time that this leader's clock has already passed. So a dead process,
-/// a cut link or a delayed report can raise the lag, but never lower it.
+/// A process reports the time of the last sync on this leader's own clock, and only a time that has
+/// already passed counts. So a dead process, a cut link or a delayed report can raise the lag, but
+/// never lower it. One process at a time holds the lease, which is the right to copy.
 package final class SiteMemory: Sendable {
     /// A moment on both of the leader's clocks.
     package struct Now: Sendable {
@@ -18,39 +19,52 @@ package final class SiteMemory: Sendable {
             wallMicros = wallNanoseconds / 1000
         }
 
-        /// Returns the age of a stored time; one in the future shows a wrong clock, and says nothing.
+        /// Returns the age of a stored time, or `nil` if it is unset, or in the future because a
+        /// clock is wrong.
         func age(of stored: UInt64) -> Duration? {
             stored > 0 && stored <= wallMicros ? .microseconds(wallMicros - stored) : nil
         }
     }
 
-    /// How long no process may report before status says so.
+    /// How long all processes may be silent before status reports that none runs.
     private static let silence = Duration.seconds(20)
 
+    /// The reports for one mirror; all times are on the leader's monotonic clock.
     private struct Heard {
         var pair: UInt64 = 0
         var report: MirrorReport?
         var reportedAt = Duration.zero
         var leaseEnd = Duration.zero
+        /// The standby has every change from before this time; `nil` while the lag is unknown.
         var syncedAt: Duration?
         /// Whether `syncedAt` comes from an earlier leader, whose clock may differ.
         var isInherited = true
         /// When the site last gave up a volume, which voids all earlier syncs.
         var lostAt: Duration?
+
+        /// Returns whether a sync at `time` is neither older than the known one, nor voided by a loss.
+        func isAdvanced(by time: Duration) -> Bool {
+            if let lostAt, lostAt > time { return false }
+            guard !isInherited, let syncedAt else { return true }
+            return syncedAt <= time
+        }
     }
 
+    /// What a profile is made from; the cached profile is valid while this stays the same.
     private struct ProfileSources: Equatable {
         let masters: [PeerAddress]
         let replication: ReplicaPlacement
         let rules: RuleTable
     }
 
+    /// The random id of this leader's term, which tells its monotonic clock from those of others.
     let term: UInt64
     private let heard = Mutex(Heard())
-    /// The volumes that are being deleted for the mirror, which the standby need not have.
+    /// The volumes that are being deleted because the primary has deleted them, which is no loss.
     private let dropping = Mutex<Set<VolumeID>>([])
     private let lastProfile = Mutex<(sources: ProfileSources, profile: SiteProfile)?>(nil)
     private let lastNote = Mutex((words: [DirectoryID](), note: SiteNote()))
+    /// The catalog as of the last question, and the log of its changed rows.
     private let rows: Mutex<(catalog: Catalog, log: ChangeLog)>
 
     /// Creates the memory of a term with a random id.
@@ -59,12 +73,15 @@ package final class SiteMemory: Sendable {
         rows = Mutex((Catalog(), ChangeLog(id: term)))
     }
 
+    /// Gives `body` the reports for the record's mirror, which start from the stored time of the
+    /// last sync.
     private func withHeard<R: Sendable>(
         _ record: SiteRecord, _ now: Now, _ body: (inout Heard) -> R
     ) -> R {
         heard.withLock { heard in
             if heard.pair != record.state.pair {
-                // The stored time is from before this term, whatever the clocks say.
+                // The stored sync lies before this term, which begins at zero, whatever the wall
+                // clocks say.
                 heard = Heard(
                     pair: record.state.pair,
                     syncedAt: now.age(of: record.syncedAt).map { min(.zero, now.monotonic - $0) })
@@ -73,7 +90,8 @@ package final class SiteMemory: Sendable {
         }
     }
 
-    /// Takes a report unless another process holds the lease; returns whether this one now does.
+    /// Accepts a report unless another process holds the lease, and returns whether its sender now
+    /// holds it.
     func take(_ report: MirrorReport, _ record: SiteRecord, _ now: Now) -> Bool {
         withHeard(record, now) { heard in
             guard heard.report?.process == report.process || heard.leaseEnd <= now.monotonic else {
@@ -90,8 +108,7 @@ package final class SiteMemory: Sendable {
                 heard.syncedAt = nil
                 heard.isInherited = false
             } else if let synced = report.syncedAt, synced.term == term,
-                synced.time <= now.monotonic, heard.lostAt ?? synced.time <= synced.time,
-                heard.isInherited || heard.syncedAt ?? synced.time <= synced.time
+                synced.time <= now.monotonic, heard.isAdvanced(by: synced.time)
             {
                 heard.syncedAt = synced.time
                 heard.isInherited = false
@@ -106,6 +123,7 @@ package final class SiteMemory: Sendable {
 
     func isDropping(_ id: VolumeID) -> Bool { dropping.withLock { $0.contains(id) } }
 
+    /// Makes the lag unknown until a process reports a sync from after `now`.
     func noteLoss(_ record: SiteRecord, at now: Duration) {
         heard.withLock {
             $0.pair = record.state.pair
@@ -131,6 +149,7 @@ package final class SiteMemory: Sendable {
         return record
     }
 
+    /// Returns the state of the mirror that operators see.
     package func status(_ record: SiteRecord, _ note: SiteNote, _ now: Now) -> MirrorStatus {
         var status = MirrorStatus()
         status.state = record.state
@@ -142,7 +161,8 @@ package final class SiteMemory: Sendable {
         let note = note.valid(in: record.state)
         status.isPlanned = record.isPlanned
         status.partner = note.partner
-        // A new leader or process cannot ask a primary that is gone, but a takeover has to name these.
+        // A new leader or process cannot ask a primary that is gone. A takeover must still name the
+        // deleted volumes and damaged files, so they come from the note.
         if heard.report?.syncedAt == nil, status.findings.beyondLag == MirrorFindings() {
             status.findings.beyondLag = note.findings
         }
@@ -181,7 +201,10 @@ package final class SiteMemory: Sendable {
         return note
     }
 
-    /// Returns the changed rows; `current` is read under the lock, so that rows never go back.
+    /// Returns the rows that have changed after `cursor`.
+    ///
+    /// The catalog is read under the lock, so that a concurrent call cannot log an older one
+    /// afterwards.
     func rows(after cursor: ChangeCursor, in current: () throws(StepError) -> Catalog)
         throws(StepError) -> ChangePage<CatalogEntry>
     {
@@ -195,6 +218,7 @@ package final class SiteMemory: Sendable {
 }
 
 extension CatalogEntry {
+    /// Summarizes a row, or returns `nil` for a volume whose creation was abandoned.
     fileprivate init?(_ row: VolumeRow) {
         guard !row.isAbandoned else { return nil }
         let condition: Condition =

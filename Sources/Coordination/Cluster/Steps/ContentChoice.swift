@@ -3,6 +3,9 @@ import Model
 import ReplicaControl
 
 /// Decides which content a volume has in its next epoch: a witness's, or a merge of its replicas.
+///
+/// A witness is a member that can prove that it has every acknowledged change. The choice is made
+/// among the fenced replicas, which have stopped taking changes for the reconfiguration.
 struct ContentChoice {
     typealias Fence = Reconfiguration.Fence
     typealias Fenced = Reconfiguration.Fenced
@@ -28,24 +31,26 @@ struct ContentChoice {
         else {
             return try await merge(fence)
         }
-        var equals = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
+        var candidates = witnesses.filter { $0.replica.sourceRank.damagedFiles == best }
         let hasFailed = try job.environment.withState { scheduler, _, _ in
             scheduler.notes[set.id]?.errors[.reconfigure] != nil
         }
         // Prefer a read-only witness, so that a write it refused is undone on the others.
-        if !hasFailed, equals.contains(where: \.replica.info.isReadOnly) {
-            equals.removeAll { !$0.replica.info.isReadOnly }
+        if !hasFailed, candidates.contains(where: \.replica.info.isReadOnly) {
+            candidates.removeAll { !$0.replica.info.isReadOnly }
         }
-        // A merge writes to the first witness. Undoing an interrupted one would give the old
-        // versions new append times, with which they would win the next merge. Retries rotate, so
-        // that an unreachable witness is not chosen every time.
-        return (equals[hasFailed ? Int(fence.epoch % UInt64(equals.count)) : 0], false)
+        // The first attempt takes the first witness, because a merge writes to that one. Undoing an
+        // interrupted merge would give the old versions new append times, with which they would win
+        // the next merge. Retries rotate, so that an unreachable witness is not chosen every time.
+        return (candidates[hasFailed ? Int(fence.epoch % UInt64(candidates.count)) : 0], false)
     }
 
-    /// Returns how long the chosen content has certainly not been rolled back.
+    /// Returns for how long the chosen content is known to have been current, and so never rolled
+    /// back.
     func currentTime(of content: Content) -> Duration {
-        // A replica that an operator has just accepted may not have heard that it was excluded.
-        // One that has moved to another directory is not active yet, but has never stopped serving.
+        // Outside epochs, a replica that an operator has just accepted may not have heard that it
+        // was excluded, so its time does not count. In epochs, a replica that has moved to another
+        // directory is not active yet, but has never stopped serving, so its time does.
         let isContinued =
             set.row.mode == .epochs || set.members.allSatisfy { $0.status?.phase == .single }
         return isContinued && !content.isMerged && content.source.replica.isWitness
@@ -71,6 +76,8 @@ struct ContentChoice {
         }
         let outsider = fence.replicas.filter { $0.replica.server.key == change.mergeSource }
         let content = try await merge(trusted + outsider, into: (best, false), .merge, fence.epoch)
+        // Complete members may have been restored from snapshots and lack the latest changes, so
+        // the later changes of the incomplete members are merged too.
         guard !areAllIncomplete, best.replica.supports(.directories) else { return content }
         // The complete members may have been restored from snapshots, and lack the latest changes.
         return try await merge(
@@ -99,7 +106,7 @@ struct ContentChoice {
     /// witness that has not stored the epoch may then have been excluded, and have missed writes.
     private func isAheadOfCatalog(_ member: Fenced) -> Bool {
         guard let status = member.replica.status, !status.isIncomplete else { return false }
-        return ReplicaEvidence.storedEpoch(status, authority: set.authority) ?? 0
+        return (ReplicaEvidence.storedEpoch(status, authority: set.authority) ?? 0)
             > set.row.memberEpoch
     }
 }

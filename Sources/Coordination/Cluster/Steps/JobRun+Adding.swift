@@ -10,6 +10,7 @@ extension JobRun {
     private static let catchUpRounds = 8
     private static let fewDifferences: UInt64 = 64
 
+    /// Creates the empty volume on each of the servers, and records their replicas as its members.
     func create(on keys: [ServerKey], preallocate: UInt64, timeout: Duration)
         async throws(StepError)
     {
@@ -43,6 +44,9 @@ extension JobRun {
         }
     }
 
+    /// Has a server copy the volume from the best member.
+    ///
+    /// The copy is not a member yet.
     func copy(to key: ServerKey, diskType: String) async throws(StepError) {
         let set = try currentReplicas()
         let target = try server(key)
@@ -157,18 +161,24 @@ extension JobRun {
         }
     }
 
+    /// Sends each of the replicas its standby notice, if its server is connected.
     func notify(_ notices: [DirectoryID: Standby]) async throws(StepError) {
         let set = try currentReplicas()
         let sent = set.replicas.compactMap { replica in
             notices[replica.directory].flatMap { notice in replica.observed.map { ($0, notice) } }
         }
         // The timeout is short because a reconfiguration may be waiting for this job.
-        let results = await sent.inParallel { pair throws(StepError) in
-            try await direct(pair.0, .standBy(pair.1), epoch: set.row.epoch, timeout: .seconds(1))
+        let results = await sent.inParallel { entry throws(StepError) in
+            let (replica, notice) = entry
+            return try await direct(
+                replica, .standBy(notice), epoch: set.row.epoch, timeout: .seconds(1))
         }
         for result in results { _ = try result.get() }
     }
 
+    /// Waits until every member has the given replication.
+    ///
+    /// Members whose servers take no directives are told with a call of their own.
     func configure(_ replication: ReplicaPlacement) async throws(StepError) {
         for member in try currentReplicas().members
         where member.info.replication != replication && !member.supports(.directives) {
@@ -177,6 +187,7 @@ extension JobRun {
         try await awaitReport { $0.members.allSatisfy { $0.info.replication == replication } }
     }
 
+    /// Lets a held replica resume, and waits until its server reports that.
     func resume(_ directory: DirectoryID) async throws(StepError) {
         guard let replica = try currentReplicas().replica(in: directory) else { return }
         try await call(.resume(id), on: replica.server)

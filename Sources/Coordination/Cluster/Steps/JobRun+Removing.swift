@@ -295,7 +295,7 @@ extension JobRun {
 extension ReplicaSet {
     /// Whether a member has damaged files, and may replace them now.
     func needsHealing(_ member: ObservedReplica) -> Bool {
-        member.status?.damagedFiles ?? 0 > 0 && mayHeal(member)
+        (member.status?.damagedFiles ?? 0) > 0 && mayHeal(member)
     }
 
     /// Returns whether healing is safe: in epoch mode, a restarted member must be reconciled first.

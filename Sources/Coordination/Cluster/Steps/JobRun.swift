@@ -84,7 +84,7 @@ struct JobRun: Sendable {
             scheduler, _, conditions in
             let isBlocked =
                 scheduler.controlling[id] != nil
-                || job.yieldsToTools && conditions.lockHolder != nil
+                || (job.yieldsToTools && conditions.lockHolder != nil)
             if isExclusive, isBlocked { return Bool?.none }
             scheduler.update(job) {
                 $0.steps = steps
@@ -315,7 +315,7 @@ extension Job {
 
 extension ClusterEnvironment {
     func logFailure(of job: Job, _ error: StepError) {
-        let isExpected = error.kind == .cancelled || error.kind == .stale && job.kind.isControl
+        let isExpected = error.kind == .cancelled || (error.kind == .stale && job.kind.isControl)
         log(isExpected ? .debug : .warning, "\(job.logName) failed: \(error)")
     }
 }

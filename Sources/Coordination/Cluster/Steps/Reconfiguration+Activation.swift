@@ -44,7 +44,7 @@ extension Reconfiguration {
                 guard let status = now.replica(in: member.directory)?.status,
                     status.openID == member.status?.openID
                 else { return true }
-                return status.epoch > epoch || status.epoch == epoch && status.phase != .fenced
+                return status.epoch > epoch || (status.epoch == epoch && status.phase != .fenced)
             }
         }
     }

@@ -35,7 +35,7 @@ extension Reconfiguration {
         let stored = witnesses.compactMap(\.replica.status).compactMap {
             ReplicaEvidence.storedEpoch($0, authority: set.authority)
         }
-        if stored.max() ?? .max < set.row.memberEpoch, set.row.members.count < set.wanted {
+        if (stored.max() ?? .max) < set.row.memberEpoch, set.row.members.count < set.wanted {
             return .unknown("a member that was removed may have left a change unfinished")
         }
         let results = await witnesses.inParallel { witness throws(StepError) in
@@ -46,7 +46,7 @@ extension Reconfiguration {
                 timeout: Reconfiguration.fenceTimeout
             ).files
         }
-        if results.contains(where: { (try? $0.get()) ?? 0 > 0 }) {
+        if results.contains(where: { ((try? $0.get()) ?? 0) > 0 }) {
             job.reportDivergence(of: set)
             return .diverged
         }

@@ -270,7 +270,7 @@ struct Reconfiguration: Sendable {
             let isMember = set.row[replica.directory] == .member
             // A replica flags the writes that it accepted outside an epoch. Clear that flag if
             // those writes are about to be compared, merged or taken as the volume's content.
-            let resets = change.merges || isMember && set.row.mode != .epochs
+            let resets = change.merges || (isMember && set.row.mode != .epochs)
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
             if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
@@ -433,7 +433,7 @@ struct Reconfiguration: Sendable {
         let mirror = Reconciliation(
             .mirror, sources: sources.compactMap { $0.replica.peer(fence: epoch) },
             savesDisplaced: target.isIncomplete
-                || isMember && (isMerged || !source.isWitness || mayBeForeign))
+                || (isMember && (isMerged || !source.isWitness || mayBeForeign)))
         try await job.reconcile(replica, by: mirror, in: epoch)
     }
 

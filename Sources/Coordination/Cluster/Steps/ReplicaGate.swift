@@ -134,7 +134,7 @@ struct ReplicaGate {
     {
         try requireMember(in: set)
         let members = set.members
-        guard members.allSatisfy({ $0.status?.damagedFiles ?? 0 > 0 }) else { return false }
+        guard members.allSatisfy({ ($0.status?.damagedFiles ?? 0) > 0 }) else { return false }
         try await job.prepare(members + [replica])
         let peers = members.compactMap { $0.peer() }
         return try await job.direct(replica, .compare(with: peers, onlyUnhealed: true)).files > 0

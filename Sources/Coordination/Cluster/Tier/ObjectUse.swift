@@ -4,14 +4,19 @@ import ReplicaControl
 
 /// Decides which of a volume's objects `weed tier prune` may delete.
 ///
-/// An encoding in neither list is unlisted, and may belong to another cluster.
+/// The objects of an encoding that is in neither list are left alone, because they may belong to
+/// another cluster.
 package struct ObjectUse: Sendable {
-    package let retired, used: [EncodingID]
+    /// The encodings whose objects no replica needs any more.
+    package let retired: [EncodingID]
+    /// The encodings that the catalog or a replica knows of, and whose objects must stay.
+    package let used: [EncodingID]
 
     package init(_ volume: VolumeHealth, _ conditions: Conditions) {
         let set = volume.set
         let encodings = volume.set.row.encodings
         let open = set.replicas.compactMap(\.observed?.base?.id)
+        // A leader with an incomplete or outdated view retires nothing.
         let isCertain =
             !conditions.isWarmingUp && !set.isProvisional && !ReplicaEvidence(set).isCatalogOutdated
         let retired =
@@ -24,7 +29,7 @@ package struct ObjectUse: Sendable {
 }
 
 extension ReplicaSet {
-    /// How an operator restores a tiered volume whose replicas are all lost.
+    /// The remedy with which an operator restores a tiered volume whose replicas are all lost.
     package var rescueFromObjects: String {
         let folder = ObjectFolder(
             volume: id, encoding: bases.last { $0.shards == nil }?.encoding.id ?? 0)

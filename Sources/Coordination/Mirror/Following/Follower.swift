@@ -2,9 +2,13 @@ import Model
 import ReplicaControl
 import Replication
 
-/// Makes a standby equal to its source, and finds the time up to which it is.
+/// Makes a standby equal to its source, and finds the time up to which the standby has every
+/// change.
 ///
-/// A round looks only at the volumes that have changed or are not settled.
+/// The follower works in rounds. Each round looks only at the watched volumes, which are those that
+/// have changed or still differ. For each, it collects the result of the last task and starts the
+/// next, such as a ``VolumePass``. A volume is settled, and no longer watched, once both sites are
+/// equal.
 struct Follower {
     /// What a round has learned from both leaders.
     struct Round {
@@ -18,30 +22,42 @@ struct Follower {
     /// The longest pause between two comparisons of a volume with disputed or damaged files.
     private static let longestRecheck = Duration.seconds(3600)
 
-    /// A volume that is not settled.
+    /// What the follower knows about a volume that is not settled.
     private struct Watch {
         /// The standby has the volume's changes from before this time.
         var syncedAt: Duration?
-        /// The standby had nothing at this time that the source's history lacked.
+        /// A time at which all of the standby's files came from the source; see ``Verdict``.
         var trustedAt: Duration?
-        /// The time that the last pass has reached, if the standby turns out as predicted.
+        /// The time up to which the last pass has copied.
+        ///
+        /// It becomes `syncedAt` once the standby's digests are those that the pass predicts.
         var reached: Duration?
-        /// The replicas that a task under way depends on, and since when one has been missing.
+        /// The replicas that the running task uses, and since when one of them has been missing.
         var task: (replicas: [OpenID], missingSince: Duration?)?
+        /// The check that the running pass makes of the reported lag.
         var promise: LagPromise?
+        /// Whether the standby lacks changes that the reported lag says it has.
         var lacksOldFiles = false
+        /// When the last task started.
         var startedAt = Duration.zero
+        /// The earliest time for the next task, after a failure.
         var retryAt: Duration?
         var problem: (kind: MirrorFindings.Problem.Kind, text: String, since: Duration)?
         /// Whether the last round found no replica on a site, and noted that as the problem.
         var isUnavailable = false
+        /// When the replicas were last compared in full.
         var comparedAt: Duration?
+        /// The pause before the next comparison, which doubles while files stay disputed or
+        /// damaged.
         var recheck = Follower.patience
+        /// When a round first saw that the source has deleted the volume.
         var deletedAt: Duration?
+        /// The collection of a deleted volume, for the findings.
         var collection = ""
         /// The number of files in a volume that only the standby has.
         var orphans: UInt64 = 0
-        /// Set until a pass has brought the standby a volume that it lacked.
+        /// The volume's entry for the ``CopyGate``, while the standby has yet to get its first
+        /// complete copy.
         var arrival: CopyGate.Candidate?
 
         /// Returns whether the problem has lasted long enough to be reported.
@@ -52,10 +68,12 @@ struct Follower {
         func candidate(at time: Duration) -> CopyGate.Candidate? {
             guard var candidate = arrival else { return nil }
             candidate.isFailing = isFailing(at: time)
-            candidate.isReady = !candidate.isFailing || retryAt ?? time <= time
+            let mayRetry = retryAt.map { $0 <= time } ?? true
+            candidate.isReady = !candidate.isFailing || mayRetry
             return candidate
         }
 
+        /// Records that the standby has all of the volume's changes from before `time`.
         mutating func reach(_ time: Duration) {
             syncedAt = time
             trustedAt = time
@@ -63,14 +81,17 @@ struct Follower {
             lacksOldFiles = false
         }
 
+        /// Records a problem, and keeps the time at which the volume's problems began.
         mutating func note(_ kind: MirrorFindings.Problem.Kind, _ text: String, at time: Duration) {
             problem = (kind, text, problem?.since ?? time)
         }
     }
 
+    /// The standby's role when this follower was created; another role needs a new follower.
     let standbyState: SiteState
     private let source: SiteView, standby: SiteView
     private let throttle: Throttle
+    /// How long the standby keeps a volume that the source has deleted.
     private let keepDeleted: Duration
     private let tasks: VolumeTasks
     private let gate: CopyGate
@@ -79,11 +100,14 @@ struct Follower {
     private var meter = RateMeter()
     private var progress: [VolumeID: VolumeProgress] = [:]
     private var watched: [VolumeID: Watch] = [:]
-    /// The start of the last round that saw the whole source, which holds for unwatched volumes.
+    /// The start of the last round that saw the whole source; unwatched volumes are synced up to
+    /// then.
     private var lastRound: Duration?
-    /// The source's fence, and the start of the first round in which all its servers obeyed it.
+    /// The generation of the source's fence, and the start of the first round in which all its
+    /// servers obeyed it.
     private var fence: (generation: UInt64, since: Duration)?
 
+    /// The standby has every change from before this time; `nil` while that is unknown.
     private(set) var syncedAt: Duration?
     private(set) var findings = MirrorFindings()
 
@@ -102,7 +126,8 @@ struct Follower {
         for id in source.volumes.union(standby.volumes) { watched[id] = Watch() }
     }
 
-    /// The generation of the source's fence, if the standby has all that the source will ever have.
+    /// The generation of the source's fence, once the standby has every change of the fenced
+    /// source; otherwise 0.
     var passedFence: UInt64 {
         guard let fence, let syncedAt, syncedAt >= fence.since, findings.damagedFiles == 0,
             watched.isEmpty
@@ -116,6 +141,7 @@ struct Follower {
 
     func stop() { tasks.cancelAll() }
 
+    /// Runs one round over the changed and the watched volumes, and updates the findings.
     mutating func take(_ round: Round) {
         lease.renew(askedAt: round.startedAt)
         for id in source.takeChanged().union(standby.takeChanged()) where watched[id] == nil {
@@ -140,13 +166,15 @@ struct Follower {
         summarize(round, gap: gap)
     }
 
-    /// Takes the result of the volume's task; returns `false` while there is a task without one.
+    /// Takes the result of the volume's task, if it has one; returns `false` while the task is
+    /// still running.
     private mutating func collect(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
         guard let task = watch.task else { return true }
         if watch.promise?.isBroken == true { watch.lacksOldFiles = true }
         let now = round.startedAt
         guard let result = tasks.takeResult(of: id, before: now) else {
-            // A call to a server that has vanished would otherwise last until its long timeout.
+            // The task is cancelled if one of its replicas stays away. A call to a server that has
+            // vanished would otherwise last until its long timeout.
             let present = [source, standby].flatMap { view -> [OpenID] in
                 guard case .open(_, let all) = view.holding(of: id, ignoringCopies: true) else {
                     return []
@@ -158,6 +186,7 @@ struct Follower {
             if let since = watch.task?.missingSince, now - since > Self.patience {
                 tasks.cancel(id)
             }
+            // A task that has run for a minute without failing has overcome the earlier problem.
             if now - watch.startedAt > Self.patience * 12 { watch.problem = nil }
             return false
         }
@@ -184,20 +213,23 @@ struct Follower {
                 isFull ? .noRoom : error.kind == .unreachable ? .unreachable : .unavailable, text,
                 at: now)
             let pause = min(Self.patience, (now - (watch.problem?.since ?? now)) / 2)
-            // Each attempt looks for deletes in the whole backlog, which must not occupy the link.
+            // Each attempt on a full standby searches the whole backlog for deletes. The pause is
+            // as long as the attempt took, up to a minute, so that the attempts do not occupy the
+            // link.
             let share = isFull ? min(Self.patience * 12, now - watch.startedAt) : .zero
             watch.retryAt = now + max(pause, share)
         }
         return true
     }
 
-    /// Starts what the volume needs, and returns whether it needs no more watching.
+    /// Starts the task that the volume needs, and returns whether it is settled.
     private mutating func settle(_ id: VolumeID, _ watch: inout Watch, _ round: Round) -> Bool {
         let now = round.startedAt
         let deletedAt = exchange(&watch.deletedAt, with: nil)
         let orphans = exchange(&watch.orphans, with: 0)
         let wasUnavailable = exchange(&watch.isUnavailable, with: false)
-        // A volume that was forgotten gets no task whose success would clear its problem.
+        // The problem is cleared here once the volume is no longer unavailable. A volume that was
+        // forgotten meanwhile gets no task whose success would clear it.
         defer { if wasUnavailable, !watch.isUnavailable { watch.problem = nil } }
         // A volume that stays unavailable must not keep the others from their admission.
         if watch.isFailing(at: now), watch.arrival?.hasBegun == false { watch.arrival = nil }
@@ -206,6 +238,7 @@ struct Follower {
             watch.note(.unavailable, "volume \(id) on \(source.site.name) \(reason)", at: now)
             watch.isUnavailable = true
             watch.orphans = orphans
+        // The source has deleted the volume, and the standby follows after `keepDeleted`.
         case (.deleted(let row), .open(let own, _)) where row.matches(own),
             (.deleted(let row), .unavailable(let own?, _)) where row.matches(own):
             progress[id] = nil
@@ -223,16 +256,19 @@ struct Follower {
             watch.orphans = orphans
         case (.open(let row, let sources), .open(let own, let targets)) where row.matches(own):
             return follow(id, from: sources, to: targets, &watch, round)
+        // Only the standby has this volume, so its files are disputed until they expire.
         case (_, .open(let own, let targets)):
             progress[id] = nil
             watch.lacksOldFiles = false
             watch.arrival = nil
             watch.orphans = own.ttl.isNone ? targets.map(\.digest.files).max() ?? 0 : orphans
-            if watch.orphans == 0
-                || !own.ttl.isNone && now >= (watch.comparedAt ?? now) + Self.patience * 12
-            {
+            // Files with a TTL are counted again every minute, because they expire.
+            let isRecountDue =
+                !own.ttl.isNone && now >= (watch.comparedAt ?? now) + Self.patience * 12
+            if watch.orphans == 0 || isRecountDue {
                 dropIfEmpty(targets[0], &watch, round)
             }
+        // Only the source has this volume, so the standby must create it.
         case (.open(let row, let sources), let own) where sources[0].digest.files > 0:
             // A volume with a TTL may just have expired there first; its comparison will tell.
             if progress[id] != nil, row.ttl.isNone { watch.lacksOldFiles = true }
@@ -249,6 +285,8 @@ struct Follower {
         return false
     }
 
+    /// Starts a pass for a volume that both sites have, if they differ; returns whether it is
+    /// settled.
     private mutating func follow(
         _ id: VolumeID, from sources: [SiteReplica], to targets: [SiteReplica],
         _ watch: inout Watch, _ round: Round
@@ -261,7 +299,8 @@ struct Follower {
                 "volume \(id) on \(standby.site.name) takes no changes: \(standbyStatus)", at: now)
             return false
         }
-        // The digests count files whose shards or objects are gone.
+        // Equal digests would prove nothing here, because they count files whose shards or objects
+        // are gone.
         guard !standby.isUnreadable(id) else {
             watch.note(
                 .unavailable,
@@ -290,10 +329,11 @@ struct Follower {
             if isClean { return true }
         }
         let files = targets.map(\.digest.files).max() ?? 0
-        // Only the comparison can find that a known lag is false, so then it waits for no admission.
+        // Only a comparison can show that a reported lag is false. So while the lag is known, the
+        // volume does not wait for admission.
         let hasBegun = files > 0 || round.standby.overview.status.lag != nil
-        if case .comparison = need,
-            watch.arrival != nil || files < source.digest.files - source.digest.files / 2,
+        let lacksHalf = files < source.digest.files - source.digest.files / 2
+        if case .comparison = need, watch.arrival != nil || lacksHalf,
             !mayCopy(id, &watch, round, hasBegun: hasBegun)
         {
             return false
@@ -315,6 +355,7 @@ struct Follower {
                 return .followed(VolumeProgress(after: pass, on: targets), upTo: now)
             }
         }
+        // A volume with disputed or damaged files is compared again from time to time.
         var isDue = !isClean && watch.comparedAt.map { now >= $0 + watch.recheck } ?? true
         if case .comparison = need { isDue = true }
         if isDue, start(from: nil) {
@@ -326,7 +367,8 @@ struct Follower {
         return false
     }
 
-    /// Announces a volume that the standby lacks, and returns whether its leader lets the copy go on.
+    /// Enters a volume that the standby lacks as a candidate, and returns whether its copy may go
+    /// on.
     private func mayCopy(_ id: VolumeID, _ watch: inout Watch, _ round: Round, hasBegun: Bool)
         -> Bool
     {
@@ -338,7 +380,8 @@ struct Follower {
 
     /// Deletes a volume that the source does not have, unless it has files that have not expired.
     private func dropIfEmpty(_ target: SiteReplica, _ watch: inout Watch, _ round: Round) {
-        // An expired volume leaves no row, so it must be judged by the clock that has ended it.
+        // An expired volume leaves no row on the source. Its files are therefore judged by the
+        // source's clock, by which it has expired.
         let second =
             round.source.overview.unixSeconds + UInt64(Verdict.tolerance.components.seconds)
         let id = target.entry.volume
@@ -360,6 +403,7 @@ struct Follower {
         }
     }
 
+    /// Starts a task that asks the standby's leader to create or delete a volume.
     private func request(
         _ change: SiteRequest.Change, _ id: VolumeID, _ watch: inout Watch, _ round: Round
     ) {
@@ -371,12 +415,14 @@ struct Follower {
         }
     }
 
+    /// Starts a task for a volume; returns `false` if it must wait for its retry time or a free
+    /// task.
     private func start(
         _ id: VolumeID, _ watch: inout Watch, _ round: Round, using replicas: [SiteReplica],
         isHeavy: Bool,
         _ work: @escaping @Sendable () async throws(StepError) -> VolumeTasks.Outcome
     ) -> Bool {
-        guard watch.retryAt ?? round.startedAt <= round.startedAt,
+        guard watch.retryAt.map({ $0 <= round.startedAt }) ?? true,
             tasks.start(id, isHeavy: isHeavy, work)
         else { return false }
         watch.task = (replicas.map(\.entry.openID), nil)
@@ -384,6 +430,9 @@ struct Follower {
         return true
     }
 
+    /// Computes the findings and the time of the last sync from the watched volumes.
+    ///
+    /// `gap` says why the round may not have seen the whole source.
     private mutating func summarize(_ round: Round, gap: String?) {
         var found = MirrorFindings()
         var synced = lastRound

@@ -2,18 +2,19 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Runs the work on volumes beside the rounds, one task for each volume, and keeps the results.
+/// Runs at most one background task for each volume, and keeps its result for a later round.
 final class VolumeTasks: Sendable {
     enum Outcome: Sendable {
         /// The volume was created or deleted.
         case changedCatalog
-        /// The standby has the changes from before this time, besides the progress's remainder.
+        /// The standby has the changes from before this time, except those in the progress's
+        /// remainder.
         case followed(VolumeProgress, upTo: Duration)
-        /// This many files have not expired, in a volume that only the standby has.
+        /// A volume that only the standby has contains this many files that have not expired.
         case counted(UInt64)
     }
 
-    /// The maximum number of tasks, and of those that scan an index or change the catalog.
+    /// The maximum number of tasks, and of heavy ones, which scan an index or change the catalog.
     private static let limit = 64, heavyLimit = 8
 
     private struct State {
@@ -57,10 +58,15 @@ final class VolumeTasks: Sendable {
         return true
     }
 
-    /// Returns the result of a task that ended before `time`, so that a round from then shows its effect.
+    /// Removes and returns the result of a task that ended before `time`.
+    ///
+    /// A later result waits, because a round that began at `time` may not have seen the task's
+    /// effect.
     func takeResult(of id: VolumeID, before time: Duration) -> Result<Outcome, StepError>? {
-        state.withLock {
-            $0.finished[id]?.at ?? time < time ? $0.finished.removeValue(forKey: id)?.result : nil
+        state.withLock { state in
+            guard let finished = state.finished[id], finished.at < time else { return nil }
+            state.finished[id] = nil
+            return finished.result
         }
     }
 
@@ -71,11 +77,13 @@ final class VolumeTasks: Sendable {
     }
 }
 
-/// The time until which no other mirror process copies.
+/// The mirror process's own view of its lease, during which no other process copies.
 final class Lease: Sendable {
     private let end = Mutex<Duration?>(nil)
 
+    /// Extends the lease from the time at which the leader was asked, so that it ends no later than
+    /// the leader's.
     func renew(askedAt time: Duration) { end.withLock { $0 = time + MirrorReport.lease } }
 
-    func isHeld(at time: Duration) -> Bool { end.withLock { $0 ?? time > time } }
+    func isHeld(at time: Duration) -> Bool { end.withLock { $0 }.map { $0 > time } ?? false }
 }

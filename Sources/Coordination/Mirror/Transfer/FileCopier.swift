@@ -1,18 +1,20 @@
 import Model
 import ReplicaControl
 
-/// Gives keys of a volume the state that they have on the other site.
+/// Copies and deletes files in a replica, so that their keys get the state that they have on the
+/// other site.
 ///
-/// Each change is conditional on a state of the target that was read before the source's. So a copy
+/// Each change is conditional on the target's state, which was read before the source's. So a copy
 /// that arrives late, or from a second process, cannot undo a newer one.
 struct FileCopier: Sendable {
     struct Outcome: Sendable {
         /// What the changes have added to the target's digest.
         var delta = ReplicaDigest()
+        /// The keys that the target has changed.
         var applied: [NeedleKey] = []
         /// The keys whose records the source cannot read.
         var damaged: [NeedleKey] = []
-        /// The number of files that have changed on either side meanwhile.
+        /// The number of files that were not copied, because they changed on either site meanwhile.
         var missed = 0
         /// Whether a listed file had expired or gone when it was fetched.
         var hasAbsent = false
@@ -26,7 +28,8 @@ struct FileCopier: Sendable {
         }
     }
 
-    /// The maximum number of transfers that one volume has under way, and the fewest keys for each.
+    /// The most transfers that one volume has under way, and the fewest keys that justify another
+    /// one.
     private static let lanes = 4, keysPerLane = 32
 
     var stream: RecordStream
@@ -35,6 +38,8 @@ struct FileCopier: Sendable {
     let generation: UInt64
 
     /// Copies the records of `keys`, and deletes the files of `deleted`.
+    ///
+    /// `states` are the target's states that each change expects to find.
     func copy(_ keys: [NeedleKey], deleting deleted: [NeedleKey] = [], over states: KeyStates)
         async throws(StepError) -> Outcome
     {
@@ -58,14 +63,16 @@ struct FileCopier: Sendable {
         return all
     }
 
+    /// Sends whole records, or one piece of a large record, to the target.
     private func send(
         _ pieces: [PeerReadReply.Piece], over states: KeyStates, transfer: UInt64 = 0,
         offset: UInt64 = 0
     ) async throws(StepError) -> Outcome {
         var outcome = Outcome(damaged: pieces.filter { $0.condition == .damaged }.map(\.key))
         let files = pieces.map { CopyRequest.File($0, expecting: states[$0.key]?.content ?? 0) }
-            .filter {
-                $0.piece.condition == .present || $0.piece.condition == .absent && $0.expected != 0
+            .filter { file in
+                let deletesFile = file.piece.condition == .absent && file.expected != 0
+                return file.piece.condition == .present || deletesFile
             }
         guard !files.isEmpty else { return outcome }
         var request = CopyRequest(
@@ -92,6 +99,8 @@ struct FileCopier: Sendable {
             case .changed: outcome.missed += 1
             case .applied(let new):
                 outcome.applied.append(file.piece.key)
+                // A fingerprint of 0 stands for no file, so `min(1, …)` counts the files before and
+                // after.
                 outcome.delta = outcome.delta.adding(
                     .init(sum: new &- file.expected, files: min(1, new) &- min(1, file.expected)))
             }

@@ -1,20 +1,27 @@
 import ReplicaControl
 import Synchronization
 
-/// Shares the link among transfers, in their order of arrival.
+/// Shares the link between the sites among transfers, in their order of arrival.
 ///
-/// It limits their rate, and also their number: on a link that is slower than the limit, many
-/// transfers at once would all time out.
+/// It limits their rate, and also their number, which is called the window. On a link that is
+/// slower than the rate limit, many transfers at once would all time out.
 final class Throttle: Sendable {
     private static let windows = 1...32
-    /// A transfer that is faster than this widens the window, and a slower one halves it.
+    /// The usual duration of a transfer; a faster one widens the window, and a slower one halves
+    /// it.
     private static let expectedTime = Duration.seconds(1)...Duration.seconds(4)
+    /// How much unused rate an idle link saves up.
     private static let burst = Duration.milliseconds(250)
 
     private struct State {
+        /// The tickets of the waiting transfers, in their order of arrival.
         var waiting: [Int] = []
-        var tickets = 0, active = 0, window = 8
-        /// When the bytes so far will have been paid for.
+        /// The number of the last ticket that was given out.
+        var tickets = 0
+        /// The number of transfers under way.
+        var active = 0
+        var window = 8
+        /// The time until which the transfers so far use up the rate.
         var paidAt: Duration
         var transferred: UInt64 = 0
     }
@@ -33,11 +40,13 @@ final class Throttle: Sendable {
     /// The bytes of all transfers that have succeeded.
     var transferred: UInt64 { state.withLock { $0.transferred } }
 
+    /// Returns for how long so many bytes use up the rate.
     private func cost(_ bytes: Int) -> Duration {
         bytesPerSecond > 0 ? .seconds(Double(bytes) / bytesPerSecond) : .zero
     }
 
-    /// Runs a transfer when it is its turn; `body` returns the true number of bytes.
+    /// Waits for the turn of a transfer of about `estimate` bytes, and runs it; `body` returns the
+    /// true number.
     func run(estimate: Int, _ body: () async throws(StepError) -> Int) async throws(StepError) {
         try await admit(estimate)
         let began = environment.now
@@ -64,6 +73,7 @@ final class Throttle: Sendable {
         }
     }
 
+    /// Waits until the window and the rate allow another transfer.
     private func admit(_ estimate: Int) async throws(StepError) {
         let ticket = state.withLock { state in
             state.tickets += 1
@@ -75,7 +85,8 @@ final class Throttle: Sendable {
             let now = environment.now
             let place = state.withLock { state -> Int? in
                 let place = state.waiting.firstIndex(of: ticket) ?? 0
-                // Only the first in line may use up the rate, so that none can starve.
+                // Only the first in line may use the last of the rate, so that later ones cannot
+                // starve it.
                 let reserve = place == 0 ? .zero : Self.burst / 2
                 guard state.active + place < state.window, state.paidAt + reserve <= now else {
                     return place

@@ -75,7 +75,7 @@ extension Bootstrap {
             .first(where: { $0.membership[self.me] != nil })
         {
             pledge(offer)
-        } else if unresolvedNames.isEmpty, isAlone || isUnanimous && !isPairUnsettled(now) {
+        } else if unresolvedNames.isEmpty, isAlone || (isUnanimous && !isPairUnsettled(now)) {
             pledge(newGenesis)
         }
     }
@@ -137,7 +137,7 @@ extension Bootstrap {
             // the dialed address works only on this machine.
             let isKnown =
                 settings.peers.addresses.contains(hello.advertise)
-                || names.contains { $0.isGroup } && !HostPort.isOnlyHere(hello.advertise)
+                || (names.contains { $0.isGroup } && !HostPort.isOnlyHere(hello.advertise))
                 || HostPort.isOnlyHere(contact.address)
             let address = isKnown ? hello.advertise : contact.address
             members.append(Member(id: hello.node, role: .voter, address: address))

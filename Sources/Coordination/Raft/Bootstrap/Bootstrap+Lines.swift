@@ -23,7 +23,7 @@ extension Bootstrap {
     private var refusalLines: [RepeatedLogLine]? {
         let foreign = respondingListed.first { $0.hello.phase == .member && !mayJoin($0.hello) }
         guard let refusal = settings.foundingRefusal,
-            foreign != nil || isListed && severalClustersLine == nil
+            foreign != nil || (isListed && severalClustersLine == nil)
         else { return nil }
         let other = foreign.map { " (\($0.contact.address) belongs to another cluster)" } ?? ""
         let text = "waiting for a master in -peers that has its state\(other): \(refusal)"
@@ -131,6 +131,7 @@ extension Bootstrap {
         return lines
     }
 
+    /// The error about `-peers` that belong to different clusters, if they do.
     private var severalClustersLine: RepeatedLogLine? {
         let members = respondingListed.filter { $0.hello.phase == .member }
         guard foundClusters.count > 1 else { return nil }
@@ -171,6 +172,7 @@ extension Bootstrap {
         return [RepeatedLogLine(subject: "pledged", text: text)]
     }
 
+    /// The status messages of a node that has asked to join a cluster.
     private var joiningLines: [RepeatedLogLine] {
         let via = responding.first { $0.hello.phase == .member && $0.hello.identity == identity }
         if let via {

@@ -5,6 +5,7 @@ extension Bootstrap {
         hellos.contains { $0.node == node && $0.identity == identity }
     }
 
+    /// Returns the messages that apply to this member now.
     func memberLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         var lines: [RepeatedLogLine] = []
         if let line = noQuorumLine { lines.append(line) }
@@ -48,23 +49,25 @@ extension Bootstrap {
         let reasons = missing.map { node in
             let address = addresses(of: node).first ?? membership[node]?.address ?? ""
             let contact = contacts.first { $0.address == address }
-            let isOther = contact?.hello != nil
+            let isOtherNode = contact?.hello != nil
             let reason =
-                isOther ? "a different node responded" : contact?.failure ?? "no response yet"
+                isOtherNode ? "a different node responded" : contact?.failure ?? "no response yet"
             return "\(address): \(reason)"
         }
         // Do not suggest forced recovery while DNS fails, since the other masters may be running.
-        let isLookup = contacts.contains { $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true }
+        let isLookupFailing = contacts.contains {
+            $0.failure?.hasPrefix(Bootstrap.lookupFailure) == true
+        }
         // A master that has kept its address needs no hint, because the others call it there.
         let recorded = membership[me]?.address ?? advertise
-        let first =
+        let advice =
             recorded == advertise
             ? "Start them"
             : BootstrapMessages.moved(from: recorded, to: advertise) + ". Otherwise start them"
         let text =
             "no quorum: \(reachable)/\(voters.count) reachable "
-            + "(\(reasons.joined(separator: ", "))). \(first), and check DNS, network and firewalls"
-            + (isLookup ? "" : BootstrapMessages.lastResort)
+            + "(\(reasons.joined(separator: ", "))). \(advice), and check DNS, network and firewalls"
+            + (isLookupFailing ? "" : BootstrapMessages.lastResort)
         return RepeatedLogLine(subject: "quorum", text: text)
     }
 

@@ -76,7 +76,7 @@ extension Bootstrap {
     public mutating func takeDueSamples(now: Milliseconds) -> [String] {
         guard stopReason == nil, now >= sampleAt else { return [] }
         sampleAt = now + Bootstrap.sampleInterval
-        if phase == .blank || phase == .member && membership.members.count == 1, isUnsureAlone {
+        if phase == .blank || (phase == .member && membership.members.count == 1), isUnsureAlone {
             return settings.peers.addresses.filter { !isCertainlyMe($0) }
         }
         if mayShareOwnAddress {
@@ -183,7 +183,7 @@ extension Bootstrap {
     /// Returns whether an address may lead to more than one master.
     func mayBeShared(_ address: String) -> Bool {
         names.contains { $0.entry == address && $0.isGroup }
-            || settings.peers.addresses.contains(address) && isUnsureAlone
+            || (settings.peers.addresses.contains(address) && isUnsureAlone)
     }
 
     /// The names that stand for a still unknown number of masters.

@@ -114,7 +114,7 @@ struct EntryLog: Sendable {
     ///
     /// `index` and `term` identify the last entry of the other log.
     func isCovered(byLastIndex index: LogIndex, lastTerm term: Term) -> Bool {
-        term > lastTerm || term == lastTerm && index >= lastIndex
+        term > lastTerm || (term == lastTerm && index >= lastIndex)
     }
 }
 

@@ -7,7 +7,7 @@ extension RaftCore {
     /// - A former voter whose removal is not committed yet.
     /// - A learner that was asked for a pre-vote by a node with a less up-to-date log.
     var mayCampaign: Bool {
-        guard removedAt == nil, history.latest.identity?.recoveryNumber ?? 0 >= recoveryNumber
+        guard removedAt == nil, (history.latest.identity?.recoveryNumber ?? 0) >= recoveryNumber
         else { return false }
         if history.latest.membership.isVoter(id) || mayCampaignAsLearner { return true }
         guard history.latest.index > commit else { return false }
@@ -116,7 +116,7 @@ extension RaftCore {
         }
         if role == .leader { capHeartbeatInterval() }
         let isFree =
-            message.term > term || vote == message.from || vote == 0 && leader == nil
+            message.term > term || vote == message.from || (vote == 0 && leader == nil)
         // A pending vote means that an election is in progress, which a new one would disrupt.
         if isRecent, isFree, !isVotePending, !protectsLeader(against: message.from) {
             // A pre-vote changes neither the election timer nor the hard state.
@@ -142,7 +142,7 @@ extension RaftCore {
             sendRemovalNotice(message.from)
             return
         }
-        let isFree = vote == message.from || vote == 0 && leader == nil
+        let isFree = vote == message.from || (vote == 0 && leader == nil)
         guard isFree, isTransfer || !protectsLeader(against: message.from),
             log.isCovered(byLastIndex: lastIndex, lastTerm: lastTerm)
         else {

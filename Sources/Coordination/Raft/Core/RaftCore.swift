@@ -149,7 +149,7 @@ public struct RaftCore: Sendable {
                     what: "the stored log", field: "the entry after \(log.lastIndex)",
                     value: "entry \(entry.index) of term \(entry.term)")
             }
-            if entry.index > snapshot?.index ?? 0, let record = try history.record(for: entry) {
+            if entry.index > (snapshot?.index ?? 0), let record = try history.record(for: entry) {
                 history.append(record)
             }
             log.append(entry)
@@ -264,7 +264,7 @@ public struct RaftCore: Sendable {
             membership: latest.membership, membershipIndex: latest.index,
             hasCommittedInTerm: hasCommittedInTerm, removedAt: removedAt,
             progress: isLeader ? leadership.peers.map(progress) : [], timing: timing,
-            isCurrent: isLeader || leader != nil && catchUp.isCurrent(now: now),
+            isCurrent: isLeader || (leader != nil && catchUp.isCurrent(now: now)),
             isOutpaced: isLeader && leadership.isOutpaced)
     }
 

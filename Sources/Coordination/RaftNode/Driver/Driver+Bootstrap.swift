@@ -58,6 +58,9 @@ extension Driver {
         }
     }
 
+    /// Runs `body` on the storage thread, and then `then` on the driver's.
+    ///
+    /// A failed write halts the node.
     private func write(
         _ body: @escaping @Sendable (RaftLog) throws(RaftLogError) -> Void,
         then: @escaping @Sendable (Driver) -> Void
@@ -89,6 +92,7 @@ extension Driver {
         }
     }
 
+    /// Sends one request to the master at `address`, and calls `responded` if a response arrives.
     private func ask(
         _ address: String, _ request: Frame,
         _ responded: @escaping @Sendable (Driver, JoinResponse) -> Void
@@ -155,14 +159,15 @@ extension Driver {
         return true
     }
 
+    /// Updates the state that depends on who leads, after the core's status has changed.
     private func noteRole(_ before: RaftStatus?, _ current: RaftStatus, _ time: Milliseconds) {
-        let led = before?.role == .leader
-        if led, current.role != .leader || current.term != before?.term {
+        let wasLeader = before?.role == .leader
+        if wasLeader, current.role != .leader || current.term != before?.term {
             holdUntil = time + timing.responseTimeout / 2 + timing.extraWait
             abandonWaitingAt = time + timing.responseTimeout + timing.extraWait
             handOverUntil = 0
         }
-        if current.role == .leader, !led || current.term != before?.term { servesFrom = nil }
+        if current.role == .leader, !wasLeader || current.term != before?.term { servesFrom = nil }
         if current.role == .leader, current.hasCommittedInTerm, servesFrom == nil {
             servesFrom = current.commit
         }
@@ -183,12 +188,14 @@ extension Driver {
         for body in shared.withLock({ $0.stopHandlers }) { body(code, reason) }
     }
 
+    /// Stops serving, but does not call the stop handlers as ``halt(_:code:)`` does.
     private func quiet(_ reason: String) {
         guard stopped == nil else { return }
         logger.error("\(reason)")
         stop(reason)
     }
 
+    /// Records why the node has stopped, and ends every request that waits for it.
     func stop(_ reason: String) {
         stopped = reason
         abandonWaiting()

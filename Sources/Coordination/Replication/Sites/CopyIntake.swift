@@ -7,7 +7,8 @@ import Synchronization
 package final class FileCopy: Sendable {
     package let change: ReconciledChange
     package let generation: UInt64
-    /// The fingerprints before and after the change, which only its coordinator checks.
+    /// The file's fingerprints before and after the change; only the member that coordinates it
+    /// checks them.
     private let condition: (before: UInt64, after: UInt64)?
 
     package init(
@@ -19,7 +20,10 @@ package final class FileCopy: Sendable {
         self.condition = condition
     }
 
-    /// Applies the change to one replica; if it `isRepeated`, its own result is no obstacle.
+    /// Applies the change to one replica.
+    ///
+    /// If it `isRepeated`, an earlier attempt may have applied it, so its own result also meets the
+    /// condition.
     package func apply(
         to volume: Volume, isRepeated: Bool,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
@@ -39,6 +43,7 @@ package final class FileCopy: Sendable {
 ///
 /// An unfinished record is kept between requests, so that a large file survives a broken link.
 package final class CopyIntake: Sendable {
+    /// A closure that replicates a copy on all members of its volume.
     package typealias Submit = @Sendable (FileCopy, Volume) async -> ChangeOutcome<ChangeReceipt>
 
     /// The maximum number of unfinished records, and how long each waits for its next piece.
@@ -47,6 +52,7 @@ package final class CopyIntake: Sendable {
     private static let window = 64
 
     private struct State {
+        /// The unfinished records by their transfer ids, each with the time of its last piece.
         var partials: [UInt64: (record: RecordFetcher.Partial, at: Duration)] = [:]
         /// The number of requests that are applying changes, by volume.
         var requests: [VolumeID: Int] = [:]
@@ -61,9 +67,12 @@ package final class CopyIntake: Sendable {
         self.submit = submit
     }
 
+    /// The volumes to which copies are being applied.
     package var busyVolumes: [VolumeID] { state.withLock { Array($0.requests.keys) } }
 
-    /// Returns an outcome for each file; after an error, any of them may have been applied.
+    /// Applies a mirror's request, and returns an outcome for each file.
+    ///
+    /// After an error, any of the files may have been applied.
     package func take(_ request: CopyRequest) async throws(StepError) -> [CopyRequest.Outcome] {
         let id = request.volume
         let volume = try host.addressed(request.volume, request.openID).volume
@@ -100,6 +109,7 @@ package final class CopyIntake: Sendable {
         }
     }
 
+    /// Replicates one record or delete, on the condition that the file is still the expected one.
     private func apply(
         _ record: RecordFetcher.Outcome, _ file: CopyRequest.File, _ generation: UInt64,
         to volume: Volume
@@ -126,18 +136,19 @@ package final class CopyIntake: Sendable {
         }
     }
 
-    /// Returns the records of a request, or `nil` if its only one needs more pieces.
+    /// Verifies and returns the records of a request, or `nil` if it is one piece of a record that
+    /// needs more.
     private func assemble(_ request: CopyRequest, for volume: Volume) async throws(StepError)
         -> [RecordFetcher.Outcome]?
     {
         let kept = state.withLock { $0.partials.removeValue(forKey: request.transfer) }?.record
         let earlier = request.offset > 0 ? kept : nil
         if let earlier, earlier.received > request.offset {
-            // The sender has not heard that this piece arrived.
+            // The piece is repeated, because the sender has not heard that it arrived.
             keep(earlier, as: request.transfer)
             return nil
         }
-        guard earlier?.received ?? 0 == request.offset else {
+        guard (earlier?.received ?? 0) == request.offset else {
             throw StepError(
                 .stale, "volume \(volume.id): the start of a large file is no longer here")
         }
@@ -152,6 +163,7 @@ package final class CopyIntake: Sendable {
         return nil
     }
 
+    /// Keeps an unfinished record until its next piece comes, or its lifetime ends.
     private func keep(_ record: RecordFetcher.Partial, as transfer: UInt64) {
         let now = host.environment.now
         state.withLock { state in

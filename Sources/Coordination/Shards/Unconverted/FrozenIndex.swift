@@ -84,7 +84,7 @@ struct FrozenIndex {
         }
         var isDeleted = deleted.contains(row.key)
         for case (let server, let other?) in zip(servers, versions) where other != row {
-            let isMarked = other.size == -1 || other.size < 0 && other.size == -row.size
+            let isMarked = other.size == -1 || (other.size < 0 && other.size == -row.size)
             // A power loss can tear the mark of a delete, which a journal lists by then.
             if other.key == row.key, isMarked || deleted.contains(row.key) {
                 isDeleted = true

@@ -45,7 +45,9 @@ final class UnconvertedPeers: Sendable {
     func locations(isPatient: Bool) -> [ShardLocation] {
         let now = environment.now
         return state.withLock { state in
-            state.locations.filter { isPatient || state.silentUntil[$0.server] ?? now <= now }
+            state.locations.filter {
+                isPatient || (state.silentUntil[$0.server].map { $0 <= now } ?? true)
+            }
         }.filter { !environment.isLocal($0.server) }
     }
 
@@ -154,7 +156,9 @@ final class UnconvertedPeers: Sendable {
         let now = environment.now
         let journals = state.withLock { $0.journals }
         let answering = locations(isPatient: false)
-        let due = answering.onePerServer.filter { journals[$0.server]?.readAt ?? now <= now }
+        let due = answering.onePerServer.filter {
+            (journals[$0.server]?.readAt).map { $0 <= now } ?? true
+        }
         // The journal of another encoding may list a file that was uploaded again later.
         let probes = ask(
             due.map { ($0.server, .shard($0.number, offset: 0, length: 1, key: 0)) },

@@ -129,7 +129,7 @@ final class UnconvertedReader: Sendable {
                 var taken = Set(stripe.present)
                 var batch = [Copy]()
                 for copy in untried
-                where taken.count < count && wanted ?? copy.number == copy.number {
+                where taken.count < count && (wanted == nil || wanted == copy.number) {
                     if taken.insert(copy.number).inserted { batch.append(copy) }
                 }
                 guard !batch.isEmpty else { return }

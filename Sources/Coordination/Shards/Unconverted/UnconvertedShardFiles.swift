@@ -51,7 +51,7 @@ final class UnconvertedShardFiles: Sendable {
         for place in files.indices {
             files[place].size = (try? files[place].open().length()) ?? 0
             if let number = files[place].kind.shard,
-                files[place].size > state.shards[number]?.size ?? 0
+                files[place].size > (state.shards[number]?.size ?? 0)
             {
                 state.shards[number] = files[place]
             }
@@ -220,7 +220,7 @@ final class UnconvertedShardFiles: Sendable {
         try files.withLock { files throws(StepError) in
             guard !state.withLock({ $0.isLoaded }) else { return }
             for file in files
-            where file.kind == .journal || file.isIndex && file.folder != index?.file.folder {
+            where file.kind == .journal || (file.isIndex && file.folder != index?.file.folder) {
                 note(try access(file) { try $0.deletedKeys() })
             }
             state.withLock { $0.isLoaded = true }

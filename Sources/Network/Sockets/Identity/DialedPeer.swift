@@ -120,12 +120,14 @@ package final class DialedPeer {
         quietTicks += 1
         ticksUntilLookup -= 1
         ticksUntilReport -= 1
-        if ticksUntilLookup <= 0, isWaiting && isQuiet || !isConfirmed && hasInputSinceLookup {
+        let isUnanswered = isWaiting && isQuiet
+        let isUnconfirmed = !isConfirmed && hasInputSinceLookup
+        if ticksUntilLookup <= 0, isUnanswered || isUnconfirmed {
             ticksUntilLookup = DialedPeer.lookupTicks
             hasInputSinceLookup = false
             resolver.lookUp(host)
         }
-        guard ticksUntilReport <= 0, hasMoved || isWaiting && isQuiet && hasNewAddress else {
+        guard ticksUntilReport <= 0, hasMoved || (isWaiting && isQuiet && hasNewAddress) else {
             return false
         }
         ticksUntilReport = DialedPeer.lookupTicks

@@ -192,7 +192,7 @@ final class ServerHandshake: Handshake, ConnectionEvents {
 
     func received(_ bytes: ByteBuffer) {
         discardLeft? -= bytes.readableBytes
-        if discardLeft ?? 0 <= 0 { connection.close() }
+        if (discardLeft ?? 0) <= 0 { connection.close() }
     }
 
     func inputClosed() { connection.close() }

@@ -44,6 +44,9 @@ public struct TLSStatistics: Sendable {
 
     mutating func forgetPastPeers() {
         let oldest = ContinuousClock.now - TLSStatistics.memory
-        peers = peers.filter { $1.open > 0 || $1.lastClosed ?? oldest > oldest }
+        peers = peers.filter { _, peer in
+            let hasClosedRecently = peer.lastClosed.map { $0 > oldest } ?? false
+            return peer.open > 0 || hasClosedRecently
+        }
     }
 }

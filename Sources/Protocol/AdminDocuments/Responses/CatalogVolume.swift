@@ -153,7 +153,7 @@ package struct CatalogVolume: Sendable, Codable {
 
     /// Whether the volume's files are only in SeaweedFS's shards.
     package var isUnconverted: Bool {
-        stage == .converting || members.isEmpty && seaweedFSShards?.isEmpty == false
+        stage == .converting || (members.isEmpty && seaweedFSShards?.isEmpty == false)
     }
 
     /// The volume's settings, without sizes or file counts.

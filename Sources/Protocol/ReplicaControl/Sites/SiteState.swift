@@ -1,8 +1,14 @@
 package import Model
 
-/// The part that a cluster plays in a mirror; see `docs/design/mirror.md`.
+/// A cluster's role in a mirror; see `docs/design/mirror.md`.
+///
+/// A mirror is a pair of clusters, which are called sites. Each promotion begins a new generation.
+/// File keys are divided into bands of equal size. Generations and bands alternate between the two
+/// sides, so that the sites never use the same one, even when they cannot reach each other.
 package struct SiteState: Sendable, Hashable, Codable {
-    /// The roles, in the order in which they are stored and can follow each other in a generation.
+    /// The roles, in the order in which they can follow each other within a generation.
+    ///
+    /// A role is stored as its position here, so the order must not change.
     package enum Role: String, Sendable, CaseIterable, Codable {
         case none, primary
         /// The site was the primary, and now takes changes from nobody.
@@ -22,8 +28,11 @@ package struct SiteState: Sendable, Hashable, Codable {
     /// The parity, 0 or 1, of the generations and key bands that this site owns.
     package var side: UInt64 = 0
     package var role = Role.none
+    /// A number that each promotion raises, so that the later role of two can be told.
     package var generation: UInt64 = 0
-    /// The key to which the site has last jumped, so that new masters can jump beyond it.
+    /// The key from which the site has assigned since it last began to serve clients.
+    ///
+    /// Volume servers store it, so that masters which replace lost ones can skip beyond it.
     package var firstKey: NeedleKey = 0
 
     package init() {}
@@ -32,28 +41,37 @@ package struct SiteState: Sendable, Hashable, Codable {
         (generation, role.number, firstKey) > (other.generation, other.role.number, other.firstKey)
     }
 
+    /// Returns whether the two states belong to the two sides of one mirror.
     package func isPartner(of other: SiteState) -> Bool {
         role != .none && other.role != .none && pair == other.pair && side != other.side
     }
 
-    /// Returns the first generation of this side above both its own and `other`.
+    /// Returns the first generation that this side owns above both the current one and `other`.
     package func nextGeneration(after other: UInt64 = 0) -> UInt64 {
         own(from: max(generation, other) + 1)
     }
 
-    /// Returns the start of the first own band that leaves a whole band free above `key`.
+    /// Returns the key from which a promoted site assigns, given the largest `key` that it knows
+    /// of.
+    ///
+    /// It is the start of the first band of this side that leaves a whole band free above `key`.
     package func keyAfterJump(from key: NeedleKey) -> NeedleKey {
         max(key, own(from: max(key, firstKey) >> Self.bandBits + 2) << Self.bandBits)
     }
 
-    /// Returns the first key from `key` on at which `count` keys lie in one band of this side.
+    /// Returns the smallest key, from `key` on, at which `count` keys fit into one band of this
+    /// side.
     package func ownKey(from key: NeedleKey, count: UInt64) -> NeedleKey {
         max(key, own(from: (key &+ count) >> Self.bandBits) << Self.bandBits)
     }
 
+    /// Returns `number` if this side owns that generation or band, and otherwise the next one.
     private func own(from number: UInt64) -> UInt64 { number + (number + side) % 2 }
 
-    /// Returns why the site refuses a client's change, or a copy for `generation`, if it does.
+    /// Returns why the site refuses a change, or `nil` if it accepts it.
+    ///
+    /// A mirror's copy names the `generation` that it is meant for, and a client's change names
+    /// none.
     package func refusal(generation wanted: UInt64? = nil) -> String? {
         if role == .fenced { return "this site is fenced: see weed mirror status" }
         guard let wanted else {
@@ -68,15 +86,18 @@ package struct SiteState: Sendable, Hashable, Codable {
         pair == 0 ? [] : [pair, side, role.number, generation, firstKey]
     }
 
+    /// Decodes the result of ``words``, and returns `nil` if it is malformed.
     package init?(words: [UInt64]) {
         guard !words.isEmpty else { return }
-        guard words.count == 5, words[0] != 0, words[1] < 2, words[2] < Role.allCases.count,
-            words[3] < 1 << 62
-        else { return nil }
+        guard words.count == 5 else { return nil }
         pair = words[0]
         side = words[1]
-        role = Role.allCases[Int(words[2])]
+        let roleNumber = words[2]
         generation = words[3]
         firstKey = words[4]
+        guard pair != 0, side < 2, roleNumber < Role.allCases.count, generation < 1 << 62 else {
+            return nil
+        }
+        role = Role.allCases[Int(roleNumber)]
     }
 }

@@ -78,7 +78,7 @@ package struct ClockTrust: Sendable, Equatable {
     /// The part of ``lag`` that does not come from references.
     package var doubt: Int64 { max(jump, proven.map(excess) ?? 0) }
 
-    private var isContradicted: Bool { referenceOffset.map(excess) ?? 0 > 0 }
+    private var isContradicted: Bool { (referenceOffset.map(excess) ?? 0) > 0 }
 
     private func excess(over offset: Int64) -> Int64 {
         reading.offset - offset > Self.tolerance ? reading.offset - offset : 0
