@@ -69,7 +69,7 @@ struct FlagsTests {
         #expect(try run(Sample.Look.One.self, "look -volume 3 one a").other == nil)
     }
 
-    @Test("flags of the original are taken and told, or refused with the reason")
+    @Test("flags of SeaweedFS are taken and told, or refused with the reason")
     func foreign() throws {
         let line = ["serve", "-resume", "-index", "x", "-filer=false", "-p=7", "-index=y"]
         guard case .run(let task, let notes) = try Sample.program.read(line) else {

@@ -92,7 +92,7 @@ struct SourceTests {
                 == ["these environment variables have no effect: WEED_A, WEED_MASTER_COPY_1"])
     }
 
-    @Test("help says what the flags of the original do")
+    @Test("help says what the flags of SeaweedFS do")
     func help() throws {
         guard case .help(let text) = try Sample.program.read(["serve", "-h"]) else {
             throw UsageError("no help")

@@ -124,7 +124,7 @@ import Testing
             #expect(
                 try await eventually {
                     let traffic = await server.traffic()
-                    return small.all.count > 0 && traffic.underWay["GET"] ?? 0 == 0
+                    return small.all.count > 0 && (traffic.underWay["GET"] ?? 0) == 0
                         && traffic.unsentBytes == 0
                 })
             for client in clients {

@@ -47,7 +47,7 @@ import Testing
         let text = plan.map {
             "\($0.size)" + ($0.fills ? " filled" : "") + ($0.crop == nil ? "" : " cropped")
         }
-        #expect(text ?? "stored" == expected)
+        #expect((text ?? "stored") == expected)
     }
 
     @Test("the largest numbers do not overflow")

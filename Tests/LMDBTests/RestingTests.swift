@@ -95,7 +95,7 @@ import Testing
             while !isDone.load(ordering: .acquiring) {
                 let error = failure { () throws(LMDBError) in
                     if let found = try environment.residentValue16(for: 1000, in: table),
-                        found?.1 != ~1000 || found?.0 ?? 0 < last
+                        found?.1 != ~1000 || (found?.0 ?? 0) < last
                     {
                         faults.add("a stale or wrong value after \(last)")
                     }

@@ -97,7 +97,7 @@ struct ConfigTests {
         }
     }
 
-    @Test("files of the original that have no use here say so")
+    @Test("files of SeaweedFS that have no use here say so")
     func foreign() throws {
         let filer = try run(["scaffold", "-config=filer"])
         #expect(filer.code == 1 && filer.output == "")

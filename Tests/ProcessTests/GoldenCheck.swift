@@ -109,7 +109,7 @@ struct GoldenCheck {
         }
         if kind == "get_wrong_cookie" {
             if GoldenDifferences.cookieIsLost(setup.name, key: key) { return nil }
-            // Also where the original answers 200: it does not look at the cookie of an empty file.
+            // Also where SeaweedFS answers 200: it does not look at the cookie of an empty file.
             let strict = expectation == .recorded && reply.status != 500
             let allowed: Set<Int> = strict ? [404] : [404, 500, 503]
             return allowed.contains(response.status)
@@ -168,7 +168,7 @@ struct GoldenCheck {
             if kind == "get_accept_gzip", name == "Etag" {
                 found = found?.replacingOccurrences(of: "-gz\"", with: "\"")
             }
-            // No answer may be dated after itself; the original's has a year of five digits.
+            // No answer may be dated after itself; SeaweedFS's has a year of five digits.
             if name == "Last-Modified", value.hasSuffix(" 36812 00:36:15 GMT"), found != nil {
                 found = value
             }

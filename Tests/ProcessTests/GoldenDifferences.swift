@@ -50,7 +50,7 @@ enum GoldenDifferences {
         return (found.expectation, found.reason)
     }
 
-    /// Empty files that the original's compaction replayed: it wrote another cookie than theirs into the
+    /// Empty files that SeaweedFS's compaction replayed: it wrote another cookie than theirs into the
     /// record, so the right one cannot be told and any cookie reads them.
     static func cookieIsLost(_ name: String, key: String) -> Bool {
         name == "11-compacted/vacuum-with-writes" && key == "9a3f"
@@ -83,7 +83,7 @@ enum GoldenDifferences {
 
     /// Directories where an upload may be accepted or refused, unlike the record says.
     ///
-    /// The original goes read-only for good after finding a bad tail; a repaired volume may
+    /// SeaweedFS goes read-only for good after finding a bad tail; a repaired volume may
     /// take writes again.
     static func writeMayDiffer(_ name: String) -> Bool {
         name.hasPrefix("12-") || name.hasPrefix("13-") || name.hasPrefix("14-")
@@ -116,10 +116,10 @@ enum GoldenDifferences {
             "index and record disagree about the size; the bytes may be proven by their checksum"),
         .init(
             "13-bit-flip/f-needle-id", "362", .anyOf([404, 500]),
-            "the record says it is another needle: the original does not look, we do"),
+            "the record says it is another needle: SeaweedFS does not look, we do"),
         .init(
             "13-bit-flip/i-flags", "362", .anyOf([200, 500]),
-            "a flipped flag makes the original misread the time; the bytes are right"),
+            "a flipped flag makes SeaweedFS misread the time; the bytes are right"),
         .init(
             "13-bit-flip/j-data-size", "362", .anyOf([404, 500]),
             "found as damage by the checksum or by the scan"),
@@ -160,20 +160,20 @@ enum GoldenDifferences {
     private static let startup: [GoldenDifference] = [
         .init(
             "26-startup/d-superblock-extra", nil, .intact,
-            "the extra section is skipped; the original cannot load such a volume"),
+            "the extra section is skipped; SeaweedFS cannot load such a volume"),
         .init(
             "26-startup/h-dat-only", nil, .anyOf([200, 404]),
-            "a .dat alone is ignored by the original; an index can be rebuilt"),
+            "a .dat alone is ignored by SeaweedFS; an index can be rebuilt"),
         .init(
             "26-startup/i-note", nil, .anyOf([200, 404, 500]),
-            "the mark of an unfinished copy; the original deletes the files"),
+            "the mark of an unfinished copy; SeaweedFS deletes the files"),
         .init(
             "26-startup/e-short-superblock", nil, .anyOf([404, 500]),
             "files that cannot be used are an error, not an unknown volume"),
         .init("26-startup/f-empty-dat", nil, .anyOf([404, 500]), "as above"),
         .init(
             "26-startup/j-unavailable", nil, .anyOf([200, 404, 500, 503]),
-            "the original's mark of a failed write; its needles are whole"),
+            "SeaweedFS's mark of a failed write; its needles are whole"),
         .init(
             "27-index-rebuild/e-negative-size", "362", .anyOf([404, 500]),
             "the damaged record itself"),

@@ -119,7 +119,7 @@ struct GoldenRun {
         }
     }
 
-    /// Loading and reading must leave the original's files as they were.
+    /// Loading and reading must leave SeaweedFS's files as they were.
     private mutating func compareFiles(_ moment: String) {
         for setup in group.cases where !GoldenDifferences.compactionFinished.contains(setup.name) {
             for (name, source) in setup.files {

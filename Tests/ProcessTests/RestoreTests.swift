@@ -32,7 +32,7 @@ extension BlackBox {
             try new.put(three, "new")
             let fid = try #require(
                 try new.master("/dir/assign").text.firstMatch(of: /"(\d+),(\w+)\w{8}"/))
-            #expect(Int(fid.1) ?? 0 > 2 && UInt64(fid.2, radix: 16) ?? 0 > 0x70_0000_0000)
+            #expect((Int(fid.1) ?? 0) > 2 && (UInt64(fid.2, radix: 16) ?? 0) > 0x70_0000_0000)
             #expect(try new.run("restore").contains("2 files verified"))
             #expect(try new.master("/vol/ids?maxVolumeId=4294967295", "POST").status == 400)
         }

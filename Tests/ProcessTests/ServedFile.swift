@@ -37,11 +37,11 @@ struct ServedFile: Sendable, Equatable {
             var kept: [String: String] = [:]
             for (field, value) in response.headers where wanted.contains(field.lowercased()) {
                 // We give each form of a packed file a tag of its own.
-                // An empty file is a packed one on disk, which only the original shows.
+                // An empty file is a packed one on disk, which only SeaweedFS shows.
                 kept[field.lowercased()] = value.replacingOccurrences(of: "-gz\"", with: "\"")
                     .replacingOccurrences(of: "\"f2b2ed9b\"", with: "\"00000000\"")
             }
-            // The original guesses a part's type from that part, and none for HEAD.
+            // SeaweedFS guesses a part's type from that part, and none for HEAD.
             if ["head", "range", "tail"].contains(name) { kept["content-type"] = nil }
             // Servers rightly differ about the last bytes of nothing, and about packing it.
             if ["tail", "gzip"].contains(name) && responses["get"]?.headers["content-length"] == "0"

@@ -112,7 +112,7 @@ enum Operation: CustomStringConvertible {
 
     static func random(_ oracle: Oracle, _ random: inout Seed) -> Operation {
         let kind = random.below(10)
-        if kind == 0 || oracle.nodeState.phase == .blank && kind < 8 {
+        if kind == 0 || (oracle.nodeState.phase == .blank && kind < 8) {
             let recoveryNumber = random.below(8) == 0 ? 1 : 0 as UInt64
             return .pledge(
                 Genesis(

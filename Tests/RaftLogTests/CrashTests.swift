@@ -48,7 +48,7 @@ import Testing
             #expect(image.entries.last?.payload == Array("kept \(step * 2 - 1)".utf8))
             let saved = image.snapshot?.index ?? 0
             #expect(saved + 24 >= step * 2, "a snapshot is saved every tenth step")
-            #expect(image.entries.first?.index ?? 0 <= saved + 1)
+            #expect((image.entries.first?.index ?? 0) <= saved + 1)
             try log.step(step + 1)
         }
     }

@@ -51,7 +51,7 @@ struct Oracle {
         }
         if let from = batch.truncateFrom {
             try require(
-                from > hardState.commit && from > snapshot?.index ?? 0 && from > before.index)
+                from > hardState.commit && from > (snapshot?.index ?? 0) && from > before.index)
             entries.removeAll { $0.index >= from }
         }
         for entry in batch.entries {
@@ -85,7 +85,7 @@ struct Oracle {
     mutating func save(_ new: Snapshot, compactTo index: UInt64) throws {
         try require(
             new.identity == nodeState.identity && new.index > 0
-                && new.index >= snapshot?.index ?? 0 && new.index <= last.index
+                && new.index >= (snapshot?.index ?? 0) && new.index <= last.index
                 && term(at: new.index) == new.term)
         snapshot = new
         let limit = min(index, new.index)

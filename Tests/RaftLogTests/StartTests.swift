@@ -28,7 +28,7 @@ import Testing
         let before = try FileManager.default.contentsOfDirectory(atPath: directory.raft).sorted()
         let text = try #require(openingFailure(directory)?.description)
         let cluster = "01234567-89ab-4def-8123-456789abcdef"
-        if kept ?? 0 == 0 {
+        if (kept ?? 0) == 0 {
             let detail = "\(directory.data) is missing or empty"
             #expect(text == lostText(name, cluster, detail))
         } else {

@@ -26,7 +26,9 @@ import Testing
             for number in 0..<UInt64(count) { try await cluster.add(Tally.pageFlag | number) }
             for _ in 0..<30 { try await cluster.add(1) }
             try await within(.seconds(60), "compaction") {
-                cluster.masters.allSatisfy { (try? $0.node.driver.storage.log.firstIndex) ?? 0 > 5 }
+                cluster.masters.allSatisfy {
+                    ((try? $0.node.driver.storage.log.firstIndex) ?? 0) > 5
+                }
             }
             for _ in 0..<2 {
                 let follower = try await start(2, of: cluster)

@@ -35,7 +35,7 @@ import Testing
     func votesOfAnEarlierEpochAreOver(_ voters: [NodeID]) throws {
         var core = try RaftCore(id: 1, image: Net.disk(voters), recoveryNumber: 5, seed: 1, now: 1)
         for now in stride(from: Milliseconds(50), to: 5000, by: 50) { core.tick(now: now) }
-        #expect(core.status.role == .follower && core.ready()?.send ?? [] == [])
+        #expect(core.status.role == .follower && (core.ready()?.send ?? []) == [])
         let genesis = Genesis(
             identity: ClusterIdentity(cluster: Net.identity.cluster, recoveryNumber: 5),
             membership: Net.members([1, 2]))

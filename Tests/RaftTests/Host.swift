@@ -70,7 +70,7 @@ struct Host {
             disk.write(batch)
             durableBatch = batch.number
         case .compaction(let snapshot, let index):
-            if snapshot.index > disk.snapshot?.index ?? 0 {
+            if snapshot.index > (disk.snapshot?.index ?? 0) {
                 disk.snapshot = snapshot
                 disk.entries.removeAll { $0.index <= index }
             }

@@ -149,7 +149,7 @@ struct Oracle {
     mutating func check(disk host: Host) {
         let old = hardStates[host.id] ?? HardState()
         let new = host.disk.hardState
-        if new.term < old.term || new.term == old.term && old.vote != 0 && new.vote != old.vote {
+        if new.term < old.term || (new.term == old.term && old.vote != 0 && new.vote != old.vote) {
             violated("node \(host.id)'s disk goes from \(old) to \(new)")
         }
         hardStates[host.id] = new

@@ -34,7 +34,7 @@ import Testing
                 for id in 1...3 as ClosedRange<NodeID> where !net[id].queue.isEmpty {
                     let since = busySince[id] ?? net.now
                     busySince[id] = since
-                    guard net.now - since >= sync[id] ?? 0 else { continue }
+                    guard net.now - since >= (sync[id] ?? 0) else { continue }
                     busySince[id] = nil
                     for _ in net[id].queue { net.write(id) }
                 }

@@ -183,7 +183,8 @@ private struct HostChange: Change {
                 return completion(.failure(.readOnly(1, reason: "the disk is full")))
             }
             let isAllowed = node.files.withLock { files in
-                guard !isConditional || files[key] == nil || isRepeated && files[key] == text else {
+                guard !isConditional || files[key] == nil || (isRepeated && files[key] == text)
+                else {
                     return false
                 }
                 files[key] = text

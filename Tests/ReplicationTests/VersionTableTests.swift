@@ -22,7 +22,7 @@ struct VersionTableTests {
                 let again = table.accept(version, of: ref)
                 #expect(again == nil)
             }
-            #expect(version > newest[ref.key] ?? 0)
+            #expect(version > (newest[ref.key] ?? 0))
             newest[ref.key] = version
         }
         #expect(refusals > 0 && refusals < 5000)

@@ -171,7 +171,7 @@ struct CommandLineServerTests {
             OpenFiles.shortage(volumes: 600, limit: 1024)?.contains("leaving 0 for") == true)
     }
 
-    @Test("flags of the original without effect are left out and told")
+    @Test("flags of SeaweedFS without effect are left out and told")
     func ignoredFlags() throws {
         #expect(
             try Line.notes([
@@ -185,7 +185,7 @@ struct CommandLineServerTests {
     }
 
     @Test(
-        "flags of the original for what is not here are refused with the reason",
+        "flags of SeaweedFS for what is not here are refused with the reason",
         arguments: [
             "-s3=true", "-webdav", "-sftp", "-iam", "-mq.broker",
         ])

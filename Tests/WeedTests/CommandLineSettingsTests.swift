@@ -159,7 +159,7 @@ struct CommandLineSettingsTests {
         }
     }
 
-    @Test("flags of the original without effect are told")
+    @Test("flags of SeaweedFS without effect are told")
     func ignored() throws {
         #expect(
             try Line.notes(["volume", "-index", "leveldb", "-hasSlowRead", "-dir=x"]).count == 2)

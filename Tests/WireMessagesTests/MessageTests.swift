@@ -2,7 +2,7 @@ import Testing
 import WireMessages
 
 @Suite struct MessageTests {
-    @Test("The tags on the wire are those of the original")
+    @Test("The tags on the wire are those of SeaweedFS")
     func tags() throws {
         var heartbeat = MasterPb_Heartbeat()
         heartbeat.ip = "a"

@@ -148,7 +148,7 @@ enum EngineTargets {
             else { continue }
             let bytes = Array(found.readableBytesView)
             // an empty file is nothing packed by gzip, and no checksum covers the flag that says so
-            let isEmpty = bytes.isEmpty || bytes == Record.emptyFile && known.contains([])
+            let isEmpty = bytes.isEmpty || (bytes == Record.emptyFile && known.contains([]))
             precondition(known.contains(bytes) || isEmpty, "needle \(key) has bytes never written")
         }
         volume.put(9, [9])

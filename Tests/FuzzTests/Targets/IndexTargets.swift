@@ -13,7 +13,7 @@ enum IndexTargets {
         FuzzTarget(name: "fid", run: fileID),
     ]
 
-    /// An index of the original beside a small sound data file.
+    /// An index of SeaweedFS beside a small sound data file.
     static func legacyIndex(_ input: ByteInput) {
         shardIndex(input)
         let sound = MemoryDisk()

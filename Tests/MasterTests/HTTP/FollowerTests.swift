@@ -112,7 +112,7 @@ import ReplicaControl
             let successor = masters.cores[1]
             var response: Response?
             // a machine that stands still for a second has no handover any more
-            for _ in 0..<10 where response?.status ?? 503 == 503 {
+            for _ in 0..<10 where (response?.status ?? 503) == 503 {
                 masters.cluster.elect(1)
                 await settled { masters.cores[0].isLeading }
                 masters.cluster.elect(2, serves: false, isHandover: true)

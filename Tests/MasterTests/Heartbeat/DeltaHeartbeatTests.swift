@@ -144,7 +144,7 @@ import WireMessages
         _ = stream.composer.full(report, topologyID: "t")
         let early = stream.composer.changes(report, topologyID: "t", isDue: false)
         let interval = stream.composer.changes(report, topologyID: "t", isDue: true)
-        #expect(early == nil && interval?.framed.count ?? .max < 200)
+        #expect(early == nil && (interval?.framed.count ?? .max) < 200)
         report.volumes[7].size += 1
         let grown = stream.composer.changes(report, topologyID: "t", isDue: false)
         #expect(grown?.changedVolumes.map(\.id) == [8])

@@ -107,7 +107,7 @@ import ReplicaControl
         for server in topology.servers.values {
             let found = topology.volumes.values
                 .filter { $0.lookup.contains(server.key) }.map(\.id)
-            #expect(told[server.url] ?? [] == Set(found), "seed \(seed): \(server.url)")
+            #expect((told[server.url] ?? []) == Set(found), "seed \(seed): \(server.url)")
             told[server.url] = nil
         }
         #expect(told.values.flatMap { $0 }.isEmpty, "seed \(seed): \(told)")

@@ -25,7 +25,7 @@ import Testing
             let all = model.values.sorted { $0.info.id < $1.info.id }
             let keys = all.map(\.info.maxKey).filter { $0 < ServerReport.masterKeyLimit }
             #expect(table.all == all && table.count == all.count)
-            #expect(table.largestMasterKey == keys.max() ?? 0)
+            #expect(table.largestMasterKey == (keys.max() ?? 0))
             #expect(changed == all.filter { before[$0.info.id] != $0 })
             #expect(removed.map(\.info.id) == before.keys.filter { model[$0] == nil }.sorted())
             copies.append((table, model))

@@ -292,7 +292,7 @@ import Testing
         topology.checkInvariants()
     }
 
-    /// A server of the original names no cluster; its 0 changes nothing.
+    /// A server of SeaweedFS names no cluster; its 0 changes nothing.
     @Test(arguments: [(UInt64(1), "", 8), (1, "x", 0)])
     func aServerOfOursWithoutRoomIsBelieved(
         connection: ConnectionID, topologyID: String, free: Int

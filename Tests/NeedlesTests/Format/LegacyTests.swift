@@ -84,13 +84,13 @@ import Testing
         }
     }
 
-    /// Damage by hand where the original served something worse than nothing, or where this engine
+    /// Damage by hand where SeaweedFS served something worse than nothing, or where this engine
     /// knows less or more.
     private static let different = [
-        // the original serves a record whose id is another one, or whose index row names another
+        // SeaweedFS serves a record whose id is another one, or whose index row names another
         // needle
         "/13-bit-flip/f-needle-id", "/14-index-damage/i-swapped-offset",
-        // the original forgets a delete whose row is missing
+        // SeaweedFS forgets a delete whose row is missing
         "/14-index-damage/b-last-tombstone-row-missing",
         // the whole volume is refused there
         "/26-startup/b-unknown-version", "/26-startup/e-short-superblock",
@@ -129,7 +129,7 @@ import Testing
         return files
     }
 
-    /// The first change removes what it makes stale, and loses nothing that only the original's
+    /// The first change removes what it makes stale, and loses nothing that only SeaweedFS's
     /// index knew.
     @Test(arguments: directories)
     func aChangedGoldenVolumeKeepsItsNeedles(_ directory: String) throws {
@@ -165,7 +165,7 @@ import Testing
         }
     }
 
-    /// The original's `-dir.idx` and `-index=leveldb`: what goes stale would bring deleted files back.
+    /// SeaweedFS's `-dir.idx` and `-index=leveldb`: what goes stale would bring deleted files back.
     @Test(arguments: ["/01-plain", "/02-names-mime"])
     func indexesOfTheOriginalElsewhere(_ directory: String) throws {
         let scratch = Scratch()
@@ -285,7 +285,7 @@ import Testing
         fourth.close()
     }
 
-    /// The original appended behind our index; its padding is not ours.
+    /// SeaweedFS appended behind our index; its padding is not ours.
     @Test func recordsOfTheOriginalBehindTheWatermarkAreTaken() throws {
         let scratch = Scratch()
         try scratch.copy(from: LegacyTests.root + "/01-plain")

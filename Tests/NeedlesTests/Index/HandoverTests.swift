@@ -7,10 +7,10 @@ import Testing
 
 @testable import Needles
 
-/// What a server of the original gets of a volume: its index in the original's form, and what was
+/// What a server of SeaweedFS gets of a volume: its index in SeaweedFS's form, and what was
 /// appended since a time.
 @Suite struct HandoverTests {
-    /// What the original has in memory after it has read an index.
+    /// What SeaweedFS has in memory after it has read an index.
     struct Loaded: Equatable {
         var files: UInt64 = 0
         var deletes: UInt64 = 0
@@ -19,7 +19,7 @@ import Testing
         var bytes: UInt64 = 0
     }
 
-    /// Reads all rows as the original does.
+    /// Reads all rows as SeaweedFS does.
     static func load(_ volume: Volume, entriesPerPiece: Int = 7) throws -> Loaded {
         let scratch = Scratch()
         var rows = try LegacyIndexRows(volume, entriesPerPiece: entriesPerPiece)
@@ -48,13 +48,13 @@ import Testing
         return loaded
     }
 
-    /// Compares what the original would know with what is here.
+    /// Compares what SeaweedFS would know with what is here.
     private func check(_ volume: Volume) throws -> Loaded {
         let loaded = try HandoverTests.load(volume)
         #expect(loaded.files == volume.info.fileCount)
         #expect(Set(loaded.live.keys) == Set(try volume.liveSet().keys))
         for (key, entry) in loaded.live { #expect(try volume.locate(key)?.1 == entry) }
-        #expect(loaded.last?.offset ?? 0 == volume.state.withLock { $0.lastRecord })
+        #expect((loaded.last?.offset ?? 0) == volume.state.withLock { $0.lastRecord })
         return loaded
     }
 

@@ -5,9 +5,9 @@ import Testing
 
 @testable import Needles
 
-/// What a stop leaves for the original: an index that it reads, and never one that is out of date.
+/// What a stop leaves for SeaweedFS: an index that it reads, and never one that is out of date.
 @Suite struct LegacyIndexFileTests {
-    /// A store with volume 1, which the original's build is known to.
+    /// A store with volume 1, which SeaweedFS's build is known to.
     private func open(
         _ scratch: Scratch, _ width: OffsetWidth? = .five, disk: any Disk = PosixDisk(),
         indexes: Scratch? = nil, seconds: Double = 60
@@ -35,7 +35,7 @@ import Testing
         try volume.put(3, pattern(33, 10))
     }
 
-    /// The files that the original finds by a `.idx`: size by key.
+    /// The files that SeaweedFS finds by a `.idx`: size by key.
     private func files(
         _ scratch: Scratch, _ name: String = "1", indexes: Scratch? = nil, width: OffsetWidth
     ) throws -> [NeedleKey: Int32] {
@@ -95,7 +95,7 @@ import Testing
         var store = try open(scratch, nil)
         try fill(try make(store))
         try make(store, 2).put(1, [1])
-        // the original loses nothing without
+        // SeaweedFS loses nothing without
         #expect(store.handOver() == [])
         #expect(scratch.names.filter { $0.contains(".idx") } == [])
         // but with neither file it would not see the volume at all
@@ -159,7 +159,7 @@ import Testing
         store = try open(scratch)
         #expect(try store.volume(1)?.get(9) == [])
         try store.volume(1)?.put(10, [10])
-        // the empty file of the original was written down, ours was already
+        // the empty file of SeaweedFS was written down, ours was already
         #expect(try records(Bench(scratch)).count == before + 3)
         store.close()
         for name in scratch.names where !name.hasSuffix(".dat") {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Needles
 
-/// Which build of the original reads what is written here.
+/// Which build of SeaweedFS reads what is written here.
 @Suite struct OffsetWidthTests {
     /// What the first release wrote beside each new volume.
     private let released = Array(
@@ -42,7 +42,7 @@ import Testing
         }
         let new = String(decoding: try scratch.bytes("1.vif"), as: UTF8.self)
         #expect(new.contains("\"version\":3") && !new.contains("bytesOffset"))
-        // one volume of the original, one of the first release, one that was marked since
+        // one volume of SeaweedFS, one of the first release, one that was marked since
         try scratch.write(
             "1.vif", Array("{\n  \"version\":  3,\n  \"bytesOffset\":  \(bytes)\n}".utf8))
         try scratch.write("2.vif", released)
@@ -55,7 +55,7 @@ import Testing
         for id in 1...3 {
             #expect(try scratch.bytes("\(id).idx").count == width.rowBytes)
             let text = String(decoding: try scratch.bytes("\(id).vif"), as: UTF8.self)
-            #expect(!text.contains("5") || bytes == 5 && id != 2, "\(text)")
+            #expect(!text.contains("5") || (bytes == 5 && id != 2), "\(text)")
             #expect(text.contains("\"readOnly\":true") == (id == 3))
         }
         let inspector = try IndexInspector(

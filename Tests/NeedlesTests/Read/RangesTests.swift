@@ -52,9 +52,9 @@ import Testing
             #expect(
                 try buffer.getBytes(at: ranges.data.lowerBound, length: ranges.data.count)
                     == needle.allBytes())
-            #expect(text(buffer, ranges.name) == needle.name.map { String(buffer: $0) } ?? "")
-            #expect(text(buffer, ranges.mime) == needle.mime.map { String(buffer: $0) } ?? "")
-            #expect(ranges.lastModified == needle.lastModified ?? 0)
+            #expect(text(buffer, ranges.name) == (needle.name.map { String(buffer: $0) } ?? ""))
+            #expect(text(buffer, ranges.mime) == (needle.mime.map { String(buffer: $0) } ?? ""))
+            #expect(ranges.lastModified == (needle.lastModified ?? 0))
             #expect(ranges.checksum == needle.checksum)
             #expect(ranges.isCompressed == needle.isCompressed)
             #expect(volume.readRanges(key, cookie: 1, into: &buffer, headroom: 0) == nil)

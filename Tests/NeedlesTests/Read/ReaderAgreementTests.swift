@@ -163,7 +163,7 @@ private struct DamagedVolume {
             let isNamed = image.damaged.contains { $0.key == key }
             if let expected = rebuilt[key] { #expect(isNamed == (expected == .damaged), note) }
             let file = try image.file(key)
-            guard file?.range.lowerBound ?? 0 >= image.doubtfulEnd else { continue }
+            guard (file?.range.lowerBound ?? 0) >= image.doubtfulEnd else { continue }
             #expect((file == nil) == (rebuilt[key] == nil), note)
             guard let needle = file?.needle, !isNamed else { continue }
             #expect(rebuilt[key] == .intact(checksum: needle.checksum), note)

@@ -43,7 +43,7 @@ import Testing
         try first.volume(7)?.put(2, [2])
         try first.unmount(7)
         first.close()
-        // as in the original, the next start serves it
+        // as in SeaweedFS, the next start serves it
         let second = try store(scratch)
         #expect(try second.volume(7)?.get(2) == [2])
         second.close()

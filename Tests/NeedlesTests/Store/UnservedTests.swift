@@ -4,7 +4,7 @@ import Testing
 
 @testable import Needles
 
-/// Volumes in a form that only the original serves are named, and nothing takes their place.
+/// Volumes in a form that only SeaweedFS serves are named, and nothing takes their place.
 @Suite struct UnservedTests {
     private func open(_ scratches: [Scratch]) throws -> VolumeStore {
         var configuration = StoreConfiguration(

@@ -253,7 +253,7 @@ final class DamageCase {
             if let other = hit.unsealedKey { excepted.formUnion([hit.record.header.id, other]) }
         }
         for hit in unindexed {
-            guard hit.isNewest, isTail || isZeroed && hasGap else { continue }
+            guard hit.isNewest, isTail || (isZeroed && hasGap) else { continue }
             excepted.insert(hit.record.header.id)
             mustReportGap = mustReportGap || !isTail
         }

@@ -39,7 +39,7 @@ final class FaultyDisk: Disk {
         fail { made, path in
             guard made == call, path.hasSuffix(suffix) else { return nil }
             let count = seen.next()
-            return count == number || forever && count > number ? code : nil
+            return count == number || (forever && count > number) ? code : nil
         }
     }
 

@@ -100,13 +100,14 @@ import Testing
                 let expected = try newer.liveSet()
                 let now = try target.volume(2)?.liveSet()
                 #expect(
-                    now == expected || served == nil && (now == before || now == nil),
+                    now == expected || (served == nil && (now == before || now == nil)),
                     "\(call) \(number)")
                 target.close()
                 // nothing that a restart would not bring back
                 let again = try store(scratch)
                 let found = try again.volume(2)?.liveSet()
-                #expect(found == expected || served == nil && found == before, "\(call) \(number)")
+                #expect(
+                    found == expected || (served == nil && found == before), "\(call) \(number)")
                 #expect(!leftovers(scratch).contains { scratch.names.contains($0) })
                 again.close()
             }

@@ -5,7 +5,7 @@ import Platform
 @testable import DiskSupport
 @testable import Needles
 
-/// What a clean stop leaves for the original: it must fit the data for as long as it is there.
+/// What a clean stop leaves for SeaweedFS: it must fit the data for as long as it is there.
 extension World {
     /// Stops as a server does.
     func closeLeavingIndex() {
@@ -16,14 +16,14 @@ extension World {
         volume.release()
     }
 
-    /// The index of the original, if there is one, names the files that there are, and no others.
+    /// The index of SeaweedFS, if there is one, names the files that there are, and no others.
     func checkLegacyIndex() throws {
         guard let volume = open, disk.exists(paths().legacyIndex) else { return }
         let generation = volume.state.withLock { $0.generation }
         guard
             let rows = try LegacyIndex(
                 opening: paths().legacyIndex, on: disk, data: generation.data, declared: 5)
-        else { throw Violation("the index of the original makes no sense") }
+        else { throw Violation("the index of SeaweedFS makes no sense") }
         var found: [NeedleKey: Int32] = [:]
         try rows.forEachRow { (row) throws(NeedleError) in
             found[row.key] = row.isDelete ? nil : row.size
@@ -34,7 +34,7 @@ extension World {
             live[key] = Int32(entry.size)
         }
         guard found == live, rows.tornBytes == 0 else {
-            throw Violation("the index of the original has \(found), ours \(live)")
+            throw Violation("the index of SeaweedFS has \(found), ours \(live)")
         }
         coverage.legacyIndexes += 1
     }

@@ -121,7 +121,7 @@ extension MastersWorld {
             guard let node = index(of: member.id), masters[node].isRunning else { return true }
             guard let process = masters[node].process else { return scar.spared.contains(node) }
             return scar.spared.contains(node)
-                || process.applied >= goal && process.status.term == status.term
+                || (process.applied >= goal && process.status.term == status.term)
         }
     }
 }

@@ -208,7 +208,7 @@ extension MastersWorld {
         let durable = master.store.durable
         guard
             SimulatedStore.term(at: entry.index, durable) == entry.term
-                || entry.index <= durable.snapshot?.index ?? 0
+                || entry.index <= (durable.snapshot?.index ?? 0)
         else {
             throw MastersViolation(
                 "node \(master.id) applies entry \(entry.index) before it is durable")

@@ -55,7 +55,7 @@ extension MastersWorld {
         guard let core = master.process?.core else { return }
         let hard = master.store.durable.hardState
         let members = core.history.latest.membership
-        guard mutant != nil || hard.term == core.term && hard.vote == master.id else {
+        guard mutant != nil || (hard.term == core.term && hard.vote == master.id) else {
             throw MastersViolation("node \(master.id) leads term \(core.term), on disk is \(hard)")
         }
         let votes = members.voters.count { id in
@@ -103,7 +103,7 @@ extension MastersWorld {
         let holders = members.voters.count { id in
             guard let other = self.index(of: id) else { return false }
             let durable = masters[other].store.durable
-            return durable.snapshot?.index ?? 0 >= core.commit
+            return (durable.snapshot?.index ?? 0) >= core.commit
                 || SimulatedStore.term(at: core.commit, durable) == term
         }
         guard holders >= members.quorum else {

@@ -89,7 +89,7 @@ extension MastersWorld {
     private func requireCommit(_ when: String) throws {
         let last = masters.compactMap { $0.process?.core.status.lastIndex }.max() ?? 0
         func isCommitted() -> Bool {
-            masters.contains { $0.process?.isServing == true && $0.process?.applied ?? 0 > last }
+            masters.contains { $0.process?.isServing == true && ($0.process?.applied ?? 0) > last }
         }
         func backlog() -> LogIndex {
             masters.compactMap { $0.process?.core.status.lastIndex }

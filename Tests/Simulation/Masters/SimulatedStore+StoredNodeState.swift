@@ -13,7 +13,7 @@ extension SimulatedStore {
     }
 
     private var newestMembership: Membership {
-        for entry in durable.entries.reversed() where entry.index > durable.snapshot?.index ?? 0 {
+        for entry in durable.entries.reversed() where entry.index > (durable.snapshot?.index ?? 0) {
             if let members = SimulatedStore.members(entry) { return members }
         }
         return durable.snapshot?.membership ?? Membership()

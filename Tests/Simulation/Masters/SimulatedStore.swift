@@ -103,7 +103,7 @@ struct SimulatedStore {
     ) throws(MastersViolation) {
         switch write {
         case .snapshot(let snapshot, let index):
-            guard snapshot.index >= image.snapshot?.index ?? 0 else { return }
+            guard snapshot.index >= (image.snapshot?.index ?? 0) else { return }
             image.snapshot = snapshot
             image.entries.removeAll { $0.index <= min(index, snapshot.index) }
         case .batch(let batch):

@@ -198,7 +198,8 @@ final class ModelCluster {
             }
             return ids
         }
-        for id in due.sorted(by: { volumes[$0]?.liveBytes ?? 0 < volumes[$1]?.liveBytes ?? 0 }) {
+        for id in due.sorted(by: { (volumes[$0]?.liveBytes ?? 0) < (volumes[$1]?.liveBytes ?? 0) })
+        {
             submit(.vacuum(threshold: threshold, isAutomatic: true), for: id)
         }
         // The claims of ended jobs last for some seconds, and may hold back further ones.

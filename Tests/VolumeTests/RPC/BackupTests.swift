@@ -8,7 +8,7 @@ import WireMessages
 
 @testable import Volume
 
-/// What tools of the original read of volumes and write into them.
+/// What tools of SeaweedFS read of volumes and write into them.
 @Suite(.timeLimit(.minutes(2))) struct BackupTests {
     typealias Remote = VolumeRPCTests.Remote
 
@@ -75,7 +75,7 @@ import WireMessages
             }
             #expect(files.map(\.needleID) == [1, 2, 5])
             #expect(files.map(\.needleBlob) == [[1], [2], Array("hello".utf8)])
-            // as the original tells it
+            // as SeaweedFS tells it
             #expect(files[2].crc == 421_273_531)
             #expect(files[0].name == Array("f1".utf8) && files[0].mime == Array("a/b".utf8))
             #expect(files[0].cookie == 0xaabb_ccdd && files[0].volumeID == 3)
@@ -131,7 +131,7 @@ import WireMessages
                 var damaged = blob
                 damaged[21] ^= 1
                 #expect(await write(damaged, 1, to: target)?.message.contains("damaged") == true)
-                // a record of the original without data deletes what is here
+                // a record of SeaweedFS without data deletes what is here
                 let empty = Array(blob.prefix(12)) + [UInt8](repeating: 0, count: 20)
                 #expect(await write(empty, 1, to: target) == nil)
                 #expect(try await target.fixture.send("GET", "/3,01aabbccdd").status == 404)

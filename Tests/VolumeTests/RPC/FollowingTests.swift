@@ -56,7 +56,7 @@ import WireMessages
         }
     }
 
-    /// A server of the original: deletes and empty files are the same records, and it knows which is which.
+    /// A server of SeaweedFS: deletes and empty files are the same records, and it knows which is which.
     private struct Original: RPCService {
         func register(in routes: inout RPCRoutes) {
             routes.serverStreaming(Pb.volumeTailSender, tail)
@@ -90,7 +90,7 @@ import WireMessages
         }
     }
 
-    @Test("A delete of the original deletes, and its empty file is one")
+    @Test("A delete of SeaweedFS deletes, and its empty file is one")
     func emptyOrDeleted() async throws {
         var logger = Logger(label: "test")
         logger.logLevel = .critical

@@ -10,7 +10,7 @@ import WireMessages
 
 @testable import Volume
 
-/// What servers and tools of the original ask of ours, and what ours takes from theirs.
+/// What servers and tools of SeaweedFS ask of ours, and what ours takes from theirs.
 @Suite(.timeLimit(.minutes(2))) struct HandoverRPCTests {
     typealias Remote = VolumeRPCTests.Remote
 
@@ -179,7 +179,7 @@ import WireMessages
         }
     }
 
-    /// Hands out files of a volume as a server of the original does.
+    /// Hands out files of a volume as a server of SeaweedFS does.
     private struct Original: RPCService {
         let files: [String: [UInt8]]
 
@@ -208,7 +208,7 @@ import WireMessages
         }
     }
 
-    @Test("Empty files of the original, which only its index tells from deletes, are copied too")
+    @Test("Empty files of SeaweedFS, which only its index tells from deletes, are copied too")
     func emptyFiles() async throws {
         var parts = #filePath.split(separator: "/")
         parts.removeLast(3)

@@ -15,7 +15,7 @@ import WireMessages
 @Suite(.timeLimit(.minutes(2))) struct OperatorTests {
     typealias Remote = VolumeRPCTests.Remote
 
-    @Test("A volume is let go and served again, and what is not there is told as the original does")
+    @Test("A volume is let go and served again, and what is not there is told as SeaweedFS does")
     func mounting() async throws {
         try await VolumeRPCTests.run { remote in
             #expect(try await remote.fixture.post("/3,01aabbccdd", [1, 2, 3]).status == 201)
@@ -145,7 +145,7 @@ import WireMessages
         }
     }
 
-    @Test("The state is in the original's file, and outlives the server")
+    @Test("The state is in SeaweedFS's file, and outlives the server")
     func stateFile() throws {
         let directory = "/tmp/server-state-\(UUID().uuidString)"
         try FileManager.default.createDirectory(

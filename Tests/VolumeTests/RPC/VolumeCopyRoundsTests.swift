@@ -21,7 +21,7 @@ struct VolumeCopyRoundsTests {
         private let data: [UInt8]
         /// How long the volume is at each question; the last one stays.
         private let lengths: [UInt64]
-        /// As a server of the original it sends every file from its begin.
+        /// As a server of SeaweedFS it sends every file from its begin.
         private let isSeaweedFS: Bool
         private let state = Mutex((questions: 0, ranges: [Range<UInt64>]()))
 

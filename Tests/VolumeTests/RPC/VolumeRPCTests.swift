@@ -114,7 +114,7 @@ typealias Pb = VolumeServerPb_VolumeServer
         }
     }
 
-    @Test("Volumes that cannot be made are refused with the original's codes and texts")
+    @Test("Volumes that cannot be made are refused with SeaweedFS's codes and texts")
     func refusals() async throws {
         try await VolumeRPCTests.run { remote in
             let exists = await remote.status {
@@ -151,7 +151,7 @@ typealias Pb = VolumeServerPb_VolumeServer
         }
     }
 
-    @Test("What is not there is refused with the original's codes and texts")
+    @Test("What is not there is refused with SeaweedFS's codes and texts")
     func absences() async throws {
         try await VolumeRPCTests.run { remote in
             let missing = await remote.status {

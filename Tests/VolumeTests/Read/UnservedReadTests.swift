@@ -7,7 +7,7 @@ import ReplicaControl
 
 @testable import Volume
 
-@Suite("Volumes that only the original serves")
+@Suite("Volumes that only SeaweedFS serves")
 struct UnservedReadTests {
     private func run(
         master: (any MasterPeer)? = nil, _ body: (ServiceFixture) async throws -> Void
@@ -43,7 +43,7 @@ struct UnservedReadTests {
         }
     }
 
-    @Test("Servers of the original that have the volume are asked")
+    @Test("Servers of SeaweedFS that have the volume are asked")
     func elsewhere() async throws {
         let respond: @Sendable (HTTPRequest, Exchange) -> Void = { request, exchange in
             exchange.respond(request.path.hasPrefix("/40,01") ? 200 : 404, body: .empty)

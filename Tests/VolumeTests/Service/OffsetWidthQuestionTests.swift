@@ -5,7 +5,7 @@ import ReplicaControl
 
 @testable import Volume
 
-@Suite("The build of the original")
+@Suite("The build of SeaweedFS")
 struct OffsetWidthQuestionTests {
     /// A master of a cluster whose servers have these versions.
     private struct Cluster: FakeMaster {

@@ -196,7 +196,7 @@ import Testing
                 method, "/3,01637037d6" + query, [("Content-Type", type)], body: Self.form)
             #expect(response.status == 201)
             let read = try await server.send("GET", "/3,01637037d6")
-            #expect(read.body == stored.map { Array($0.utf8) } ?? Self.form)
+            #expect(read.body == (stored.map { Array($0.utf8) } ?? Self.form))
         }
     }
 

@@ -25,7 +25,7 @@ import Testing
                     && status.contains("ScrubbedAt"))
             let report = server.service.makeReport()
             #expect(report.condition.problems.texts.values.contains { $0.contains("3,01637037d6") })
-            #expect(report.statuses[3]?.scrubbedAt ?? 0 > 0)
+            #expect((report.statuses[3]?.scrubbedAt ?? 0) > 0)
         }
     }
 }

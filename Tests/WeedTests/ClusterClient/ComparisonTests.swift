@@ -51,7 +51,7 @@ struct ComparisonTests {
             text(file, .there(cookie: 0x6370_37d6, checksum: 0x1b, size: 9))
                 == "3,01637037d6 differs: checksum 0000001a, cookie 637037d6 and size 9 on a; "
                 + "checksum 0000001b, cookie 637037d6 and size 9 on b")
-        // the original forgets the cookie of an empty file when it compacts
+        // SeaweedFS forgets the cookie of an empty file when it compacts
         #expect(
             FoundFile.there(cookie: 1, checksum: 0, size: 0)
                 == FoundFile.there(cookie: 2, checksum: 0, size: 0))
