@@ -241,6 +241,8 @@ let package = Package(
                 "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
                 "WireMessages",
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
+        tests(
+            "ClusterTests", ["Allocation", "CatalogSupport", "Cluster", "Model", "ReplicaControl"]),
         tests("DigestsTests", ["Digests"]),
         tests(
             "ErasureTests",
@@ -264,12 +266,14 @@ let package = Package(
         tests(
             "MasterTests",
             [
-                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
+                "Access", "Allocation", "Bytes", "CatalogSupport", "Cluster", "ClusterClient",
+                "HTTPClient",
                 "HTTPServer", "Log", "Master", "MasterAPI", "MasterClient", "Model", "Pages",
                 "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
                 "Sockets", "TestSupport", "WireMessages",
             ]),
         tests("MetricsTests", ["Metrics"]),
+        tests("MirrorTests", ["Mirror", "Model", "ReplicaControl"]),
         tests("ModelTests", ["Model"]),
         tests(
             "NeedlesTests",
@@ -301,6 +305,7 @@ let package = Package(
                 "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
+        tests("S3Tests", ["Model", "S3"]),
         tests("SecurityTests", ["Security", "TestSupport"]),
         .testTarget(
             name: "SimulationTests",
@@ -334,6 +339,9 @@ let package = Package(
                 "Allocation", "Cluster", "Master", "MasterSupport", "Model", "Platform",
                 "ReplicaControl", "TestSupport",
             ], path: "Tests/Simulation/Years", swiftSettings: strict),
+        .target(
+            name: "CatalogSupport", dependencies: ["Allocation", "Model"],
+            path: "Tests/Support/CatalogSupport", swiftSettings: strict),
         .target(
             name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
             path: "Tests/Support/DiskSupport",

@@ -1,4 +1,5 @@
 import Allocation
+import CatalogSupport
 import FoundationEssentials
 import Model
 import Raft
@@ -99,7 +100,7 @@ import Testing
                 row.revision = revision
                 change = .put(row)
                 row.revision += 1
-                if rows[id]?.revision ?? 0 == revision {
+                if (rows[id]?.revision ?? 0) == revision {
                     rows[id] = row
                 } else {
                     expected = .conflict

@@ -1,4 +1,5 @@
 import Allocation
+import CatalogSupport
 import Cluster
 import Model
 import Pages

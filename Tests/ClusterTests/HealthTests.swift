@@ -1,4 +1,5 @@
 import Allocation
+import CatalogSupport
 import Model
 import ReplicaControl
 import Testing

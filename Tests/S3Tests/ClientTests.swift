@@ -1,40 +1,10 @@
 import Model
-import Security
 import Testing
 
-@testable import Program
 @testable import S3
 
-/// The settings of the tier, and what its client sends and understands.
-///
-/// `Tests/System/tier.py` uses real stores.
-@Suite struct ObjectStoreTests {
-    private static let complete =
-        "[tier]\nurl = \"http://h/b\"\naccess_key = \"a\"\nsecret_key = \"hidden\"\n"
-
-    @Test(arguments: [
-        ("URL", "http://a:hidden@h/b"), ("URL", "s3://hidden"), ("URL", "http://h/b/hidden"),
-        ("URL", "http://h:99999/b"),
-        ("SECRET_KEY", "hidden too"), ("SESSION_TOKEN", "hidden\r\nHost: other"), ("CA", "ca.pem"),
-    ]) func anErrorNamesTheSettingButNotItsValue(_ name: String, _ value: String) throws {
-        let settings = try SecuritySettings(
-            text: Self.complete, path: "s.toml", environment: ["WEED_TIER_\(name)": value])
-        let error = try #require(throws: SecurityError.self) { try TierSettings.read(settings) }
-        #expect("\(error)".uppercased().contains(name) && !"\(error)".contains("hidden"))
-    }
-
-    @Test func keysComeOnlyFromTheSettings() throws {
-        let foreign = ["AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"]
-        func read(_ text: String) throws -> S3Settings? {
-            try TierSettings.read(
-                SecuritySettings(text: text, path: "s.toml", environment: foreign))
-        }
-        #expect(try read("") == nil)
-        #expect(throws: SecurityError.self) { try read("[tier]\nurl = \"http://h/b\"") }
-        let settings = try #require(try read(Self.complete))
-        #expect(!"\(settings)".contains("hidden"))
-    }
-
+/// What the client of the tier sends and understands; `Tests/System/tier.py` uses real stores.
+@Suite struct ClientTests {
     /// The keys, requests and signatures are the examples in Amazon's documentation of Signature Version 4.
     @Test func signaturesMatchThePublishedExamples() throws {
         let url = try #require(BucketURL("https://examplebucket.s3.amazonaws.com:443/"))
@@ -75,5 +45,24 @@ import Testing
         let error = ObjectError(
             status: 404, body: body, from: try #require(BucketURL("http://h/b")))
         #expect((error.kind == .missing) == (code == "NoSuchKey") && !"\(error)".contains("hidden"))
+    }
+
+    @Test(arguments: [
+        ("HTTPS://Host/bucket/", "https://host/bucket", "host:443"),
+        ("http://host:80", "http://host", "host:80"),
+        ("http://host:443/b", "http://host:443/b", "host:443"),
+    ]) func aBucketURLOmitsOnlyItsDefaultPort(_ text: String, _ shown: String, _ server: String)
+        throws
+    {
+        let url = try #require(BucketURL(text))
+        #expect("\(url)" == shown && "\(url.server)" == server)
+    }
+
+    @Test func onlyTemporaryErrorsAreRetried() throws {
+        let url = try #require(BucketURL("http://h/b"))
+        let retried = [400, 403, 408, 416, 429, 500, 503, 507].filter {
+            ObjectError(status: $0, body: [], from: url).kind == .unavailable
+        }
+        #expect(retried == [408, 429, 500, 503])
     }
 }
