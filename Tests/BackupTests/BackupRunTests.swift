@@ -98,18 +98,108 @@ import Testing
         #expect(try world.generations(of: 1).isEmpty)
     }
 
-    @Test func `a full disk never costs the last complete generation`() async throws {
+    /// Four volumes that were backed up and then vacuumed, and a disk with room for two more copies.
+    private func makeTightWorld(keeping generations: Int) async throws -> BackupWorld {
         var world = try await makeWorld("a", "b", "c", "d")
-        _ = try await world.backUp(BackupOptions(keeping: 1))
+        _ = try await world.backUp(BackupOptions(keeping: generations))
         for id in 1...4 as ClosedRange<VolumeID> { try await world.cluster.volume(id).vacuum() }
         world.disk.capacity = world.disk.used + 25_000
+        return world
+    }
+
+    /// Restores the newest generation, as a plain `weed restore` does, and compares all four volumes.
+    private func expectWholeRestore(_ world: BackupWorld) async throws {
+        let target = try ModelCluster(id: "other")
+        try await world.restore(try #require(world.list().last).generation.number, into: target)
+        for id in 1...4 as ClosedRange<VolumeID> {
+            let values = try await target.content(of: id).map(\.value)
+            #expect(values == [[UInt8](repeating: 1, count: 10_000)], "volume \(id)")
+        }
+    }
+
+    @Test func `a single generation is replaced volume by volume, wherever the run stops`()
+        async throws
+    {
+        let whole = Steps()
+        let console = RecordingConsole()
+        let first = try await makeTightWorld(keeping: 1)
+        #expect(try await first.backUp(BackupOptions(), console, steps: whole).isComplete)
+        #expect(console.text.contains("generation 1 of volume 2, whose new backup is whole"))
+        for limit in stride(from: 0, to: whole.taken, by: 3) {
+            let world = try await makeTightWorld(keeping: 1)
+            _ = try? await world.backUp(steps: Steps(limit: limit))
+            if limit.isMultiple(of: 2) { try world.disk.cache.losePower() }
+            try await expectWholeRestore(world)
+            // A run that finds the disk filled by an unfinished transfer only deletes that.
+            _ = try? await world.backUp()
+            #expect(try await world.backUp().isComplete, "after \(limit) steps")
+        }
+    }
+
+    @Test func `a volume that the run could not copy gives up nothing`() async throws {
+        var world = try await makeTightWorld(keeping: 1)
+        for id in [3, 4] as [VolumeID] { world.cluster.change(id) { $0.isDown = true } }
+        #expect(try await world.backUp().failed == [3, 4])
+        for id in 1...4 as ClosedRange<VolumeID> { world.cluster.change(id) { $0.isDown = id < 3 } }
+        world.cluster.catalog.withLock { $0.rows[2] = nil }
+        #expect(await failure { try await world.backUp() }.contains("free space"))
+        #expect(try [1, 2, 3, 4].map(world.generations) == [[1, 2], [1, 2], [1], [1]])
+        try world.verify(1)
+        world.disk.capacity += 10_000
+        #expect(try await world.backUp().failed == [1, 2])
+        #expect(try [1, 2, 3, 4].map(world.generations) == [[1, 2], [1, 2], [3], [1, 3]])
+        try await expectWholeRestore(world)
+    }
+
+    @Test func `volumes with two copies make room for an earlier volume`() async throws {
+        let world = try await makeTightWorld(keeping: 1)
+        for id in [1, 2] as [VolumeID] { world.cluster.change(id) { $0.isDown = true } }
+        #expect(try await world.backUp().failed == [1, 2])
+        for id in [1, 2] as [VolumeID] { world.cluster.change(id) { $0.isDown = false } }
+        try await world.cluster.volume(3).vacuum()
+        #expect(try await world.backUp().isComplete)
+        try await expectWholeRestore(world)
+    }
+
+    @Test func `the copy that replaced a complete generation stays until the next one`()
+        async throws
+    {
+        let world = try await makeTightWorld(keeping: 1)
+        world.cluster.change(4) { $0.isDown = true }
+        #expect(try await world.backUp().failed == [4])
+        try #require(try world.generations(of: 2) == [2])
+        try world.cluster.delete(2)
+        #expect(try await world.backUp().failed == [4])
+        #expect(try world.generations(of: 2) == [2, 3])
+    }
+
+    @Test func `neither a partial copy nor another collection's replaces the last one`()
+        async throws
+    {
+        let world = try await makeWorld("a")
+        _ = try await world.backUp()
+        try await world.cluster.volume(1).vacuum()
+        _ = try await world.backUp()
+        let history = world.directory().history(of: 1)
+        #expect(try history.replacedCopy() == [1])
+        let whole = try history.backup(2)
+        var partial = whole.content
+        partial?.gapBytes = 1
+        try history.commit(partial, of: whole.info, generation: 2)
+        #expect(try history.replacedCopy().isEmpty)
+        try history.commit(whole.content, of: VolumeInfo(id: 1, collection: "b"), generation: 2)
+        #expect(try history.replacedCopy().isEmpty)
+    }
+
+    @Test func `a full disk never costs the last complete of several generations`() async throws {
+        var world = try await makeTightWorld(keeping: 2)
         let text = await failure { try await world.backUp() }
         #expect(text.contains("free space") && !text.contains("-generations"))
         #expect(try world.list().map(\.state) == [.complete, .unfinished])
         try world.verify(1)
         world.disk.capacity += 25_000
         #expect(try await world.backUp().isComplete)
-        #expect(try [1, 2, 3, 4].map(world.generations) == [[2], [2], [2], [2]])
+        #expect(try [1, 2, 3, 4].map(world.generations) == [[1, 2], [1, 2], [1, 2], [1, 2]])
     }
 
     @Test func `a full disk costs only the oldest generations that free space`() async throws {

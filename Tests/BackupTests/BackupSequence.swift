@@ -34,6 +34,8 @@ actor BackupSequence {
     private var running: [VolumeID: Expected] = [:]
     /// By generation: what the last run under that number had to save.
     private var saved: [Int: Saved] = [:]
+    /// The contents that each volume has had in the runs since its last complete one, and in that one.
+    private var restorable: [VolumeID: [ModelCluster.Content]] = [:]
     /// Every `-generations` so far, oldest first.
     private var numbers: [(scope: VolumeScope, keeps: Int)] = []
     /// The keys that clients have deleted since each volume's last vacuum.
@@ -65,7 +67,8 @@ actor BackupSequence {
         case 0: if lastID < 6 { try await createVolume() }
         case 1...5: for _ in 0..<3 { try await change() }
         case 6: try disturb()
-        case 7...14: try await backUp()
+        case 7...13: try await backUp()
+        case 14: try await backUpToSmallDisk()
         case 15...17:
             if let number = try completeGeneration() {
                 try await restoreElsewhere(number, withFaults: true)
@@ -178,6 +181,7 @@ actor BackupSequence {
                 try world.disk.cache.losePower()
             }
             try checkCompleteGenerations()
+            if isFull { try await checkPlainRestore() }
             // An operator need not repeat a command, and then it is open whether its number was stored.
             if options.generations == nil, oneIn(3) { return }
         }
@@ -185,10 +189,48 @@ actor BackupSequence {
         try checkCompleteGenerations()
     }
 
+    /// Keeps one generation of vacuumed volumes, on a disk that has room for only some new copies.
+    private func backUpToSmallDisk() async throws {
+        let options = BackupOptions(keeping: 1)
+        numbers.append((options.scope, 1))
+        try await finishBackup(options)
+        for row in cluster.volumes where !row.isDown {
+            try await write(to: row.info.id)
+            try await cluster.volume(row.info.id).vacuum()
+            deleted[row.info.id] = nil
+        }
+        let capacity = world.disk.used + .random(in: 4000...12_000, using: &random)
+        for _ in 0..<3 {
+            world.disk.capacity = capacity
+            let steps = Steps(limit: .random(in: 0...(90 * Int(lastID)), using: &random))
+            _ = try await backUp(options, steps: steps)
+            world.disk.capacity = .max
+            if steps.hasStopped, oneIn(2) { try world.disk.cache.losePower() }
+            try checkCompleteGenerations()
+            try await checkPlainRestore()
+            if oneIn(3) { try disturb() }
+        }
+    }
+
+    /// Checks that the newest generation has each volume as of its last complete run, or later.
+    private func checkPlainRestore() async throws {
+        guard let number = try world.list().last?.generation.number else { return }
+        let target = try ModelCluster(id: "other")
+        // The restore reports the volumes that no run has reached yet.
+        try? await world.restore(number, into: target)
+        for (id, contents) in restorable where cluster[id]?.isDeleted == false {
+            try require(target[id] != nil, "a plain restore lacks volume \(id)")
+            try require(
+                contents.contains(try await target.content(of: id)),
+                "a plain restore has other files in volume \(id)")
+        }
+    }
+
     /// Runs a backup that nothing stops, which has to end as the state of the cluster says.
     private func finishBackup(_ options: BackupOptions, isPruning: Bool = true) async throws {
         let rows = cluster.volumes.filter { options.scope.contains($0.info.name) }
         let before = try rows.map { try world.generations(of: $0.info.id) }
+        let complete = try rows.map { try lastComplete(of: $0.info) }
         let generation = try await backUp(options, steps: Steps()).get()
         let down = rows.filter(\.isDown).map(\.info.id)
         try require(
@@ -197,9 +239,10 @@ actor BackupSequence {
         try require(
             (state == .complete) == down.isEmpty,
             "generation \(generation.number) is \(state as Any)")
-        for (row, earlier) in zip(rows, before) where !row.isDown && isPruning {
+        for (row, (earlier, last)) in zip(rows, zip(before, complete))
+        where !row.isDown && isPruning {
             let all = earlier.filter { $0 != generation.number } + [generation.number]
-            let spared = try lastComplete(of: row.info)
+            let spared = down.isEmpty ? nil : last.flatMap { last in all.first { $0 >= last } }
             let wanted = all.filter { $0 == spared || all.suffix(keeps(row.info)).contains($0) }
             let found = try world.generations(of: row.info.id)
             try require(
@@ -230,7 +273,7 @@ actor BackupSequence {
                 info: row.info, contents: [try await cluster.content(of: row.info.id)])
         }
         let before = try cluster.volumes.map {
-            ($0.info, try world.generations(of: $0.info.id).count)
+            ($0.info, try world.generations(of: $0.info.id))
         }
         let finished = try world.list().filter { $0.state != .unfinished }.map(\.generation.number)
         let console = RecordingConsole()
@@ -260,12 +303,18 @@ actor BackupSequence {
             !finished.contains(newest.generation.number)
         {
             saved[newest.generation.number] = Saved(scope: options.scope, volumes: running)
+            for id in running.keys where newest.generation.isComplete { restorable[id] = [] }
         }
+        for (id, expected) in running { restorable[id]? += expected.contents }
         running = [:]
-        for (info, count) in before {
-            let complete = try lastComplete(of: info)
+        for (info, earlier) in before {
+            let count = earlier.count
+            let complete = try lastComplete(of: info).flatMap { earlier.contains($0) ? $0 : nil }
+            let mayBeReplaced =
+                world.disk.capacity != .max && keeps(info) == 1 && options.scope.contains(info.name)
+                && cluster[info.id]?.isDown == false
             try require(
-                try complete.map(world.generations(of: info.id).contains) ?? true,
+                try mayBeReplaced || complete.map(world.generations(of: info.id).contains) ?? true,
                 "volume \(info.id) has lost its last complete generation")
             let wanted = world.disk.capacity == .max ? keeps(info) : 1
             let least = options.scope.contains(info.name) ? min(count, wanted) : count

@@ -6,7 +6,7 @@ import Platform
 /// One run of `weed backup`, which creates a generation: a numbered backup of a set of volumes.
 ///
 /// Each volume is committed and pruned independently of the others, except that its last complete
-/// generation stays until the whole run is complete.
+/// generation stays until the whole run is complete; ``Pruner`` has the exception.
 package struct BackupRun {
     private let source: any BackupSource
     private let directory: BackupDirectory
@@ -173,9 +173,26 @@ package struct BackupRun {
         var failed = unknown
         var deleted = [VolumeID]()
         for id in failed { report(id, .failure(absence(of: [id]))) }
-        for (name, size) in volumes {
+        var queue = volumes[...]
+        var postponed: Set<VolumeID> = []
+        while let (name, size) = queue.popFirst() {
             meter.note("volume \(name.id)")
-            let result = try await backUp(name, with: &saver)
+            let result: Result<VolumeSaver.Outcome, ClientFailure>
+            do {
+                result = try await backUp(name, with: &saver)
+            } catch  where LocalFault(error) == .diskFull {
+                // The volumes that an earlier run has left with two copies go first, to make room.
+                postponed.insert(name.id)
+                let ahead = queue.filter {
+                    !postponed.contains($0.name.id) && pruner.hasReplacedCopy($0.name)
+                }
+                guard !ahead.isEmpty else { throw error }
+                try directory.history(of: name.id).discardIncoming()
+                let moved = Set(ahead.map(\.name.id))
+                queue.removeAll { moved.contains($0.name.id) }
+                queue.insert(contentsOf: ahead + [(name: name, size: size)], at: queue.startIndex)
+                continue
+            }
             if case .failure = result { failed.append(name.id) }
             if case .success(.deleted) = result { deleted.append(name.id) }
             report(name.id, result.map(\.description))
@@ -227,6 +244,7 @@ package struct BackupRun {
         do {
             let outcome = try await withRoom { try await saver.save(name.id) }
             try prune(name)
+            if case .whole = outcome { pruner.noteWholeBackup(of: name) }
             guard case .partial(let problem) = outcome else { return .success(outcome) }
             return .failure(ClientFailure("backed up in part: \(problem)"))
         } catch  where LocalFault(error) != .diskFull && !Task.isCancelled {

@@ -3,7 +3,8 @@ import Model
 
 /// Removes old generations (numbered backups) during one backup run.
 ///
-/// The last complete generation of a volume is never removed. Pruning is skipped while a restore or
+/// The last complete generation of a volume stays, unless the volume keeps only one generation, the
+/// disk is full, and this run has made a whole new copy of it. Pruning is skipped while a restore or
 /// a verification is reading the backup directory.
 struct Pruner {
     private let directory: BackupDirectory
@@ -14,6 +15,8 @@ struct Pruner {
     private var complete: [(number: Int, scope: VolumeScope)]
     /// The volumes that are next to give up a data file if the disk is full.
     private var spare: [VolumeName] = []
+    /// The volumes that keep one generation, and of which this run has committed a whole backup.
+    private var renewed: [VolumeName] = []
     /// Whether pruning was skipped because a restore or a verification held the lock.
     private(set) var wasBlocked = false
 
@@ -70,7 +73,7 @@ struct Pruner {
             let oldest = ages.map(\.last).min()
             spare = ages.filter { $0.last == oldest }.map(\.name)
         }
-        guard let name = spare.popLast() else { return false }
+        guard let name = spare.popLast() else { return try removeReplacedCopy() }
         let spared = lastComplete(of: name)
         let history = directory.history(of: name.id)
         guard let removed = try exclusively({ try history.removeOldestCopy(sparing: spared) })
@@ -80,6 +83,34 @@ struct Pruner {
             "the disk of \(directory.path) is too full for \(Quantity.count(retention[name], "generation")): "
                 + "removed generation \(removed.listed(50)) of volume \(name.id) to make room")
         return true
+    }
+
+    /// Notes that this run has committed a whole backup of a volume.
+    mutating func noteWholeBackup(of name: VolumeName) {
+        if retention[name] == 1 { renewed.append(name) }
+    }
+
+    /// Returns whether a whole backup of a volume would free space, even if it copied nothing.
+    func hasReplacedCopy(_ name: VolumeName) -> Bool {
+        retention[name] == 1
+            && (try? directory.history(of: name.id).replacedCopy())?.isEmpty == false
+    }
+
+    /// The last resort: takes a volume that has a new copy out of the last complete generation.
+    private mutating func removeReplacedCopy() throws -> Bool {
+        while let name = renewed.last {
+            let history = directory.history(of: name.id)
+            guard let removed = try exclusively({ try history.removeReplacedCopy() }) else { break }
+            guard removed.isEmpty else {
+                directory.console.notice(
+                    "the disk of \(directory.path) is too full to keep the last complete generation "
+                        + "beside the new one: removed generation \(removed.listed(50)) of volume "
+                        + "\(name.id), whose new backup is whole")
+                return true
+            }
+            renewed.removeLast()
+        }
+        return false
     }
 
     /// Notes that this run's generation is complete, so that the one before it may go.

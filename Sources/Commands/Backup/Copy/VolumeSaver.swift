@@ -15,12 +15,15 @@ struct VolumeSaver {
         /// The backup lacks files, for the given reason.
         case partial(String)
         case deleted
+        /// An interrupted run has saved the volume, which the cluster has deleted since.
+        case savedBeforeDeletion
 
         var description: String {
             switch self {
             case .whole(let kind, let copied): "\(kind), \(Quantity.size(copied)) copied"
             case .partial(let problem): problem
             case .deleted: "deleted"
+            case .savedBeforeDeletion: "saved before its deletion"
             }
         }
     }
@@ -174,8 +177,7 @@ struct VolumeSaver {
         // An interrupted run of this generation may have saved the volume's only backup. Keep that
         // backup, and let the next generation record the deletion.
         if last.generation == generation, let content = last.content {
-            return content.loss.map(Outcome.partial)
-                ?? .whole(kind: "saved before its deletion", copied: 0)
+            return content.loss.map(Outcome.partial) ?? .savedBeforeDeletion
         }
         try history.commit(nil, of: last.info, generation: generation)
         return .deleted

@@ -143,7 +143,23 @@ struct VolumeHistory: Sendable {
 
     /// Removes the generations that ``oldestCopy(sparing:)`` names, and returns their numbers.
     func removeOldestCopy(sparing spared: Int?) throws -> [Int] {
-        let numbers = try oldestCopy(sparing: spared)
+        try removeCopy(try oldestCopy(sparing: spared))
+    }
+
+    /// Returns the generations of the oldest data file, if the newest backup is a whole other copy.
+    func replacedCopy() throws -> [Int] {
+        guard let newest = try newest(), let content = newest.content, content.isWhole,
+            hasAll(of: content)
+        else { return [] }
+        let numbers = try oldestCopy(sparing: nil)
+        // A backup from another collection is that of a lost volume, whose id was used again.
+        return numbers.allSatisfy { (try? backup($0))?.name == newest.name } ? numbers : []
+    }
+
+    /// Removes the generations that ``replacedCopy()`` names, and returns their numbers.
+    func removeReplacedCopy() throws -> [Int] { try removeCopy(try replacedCopy()) }
+
+    private func removeCopy(_ numbers: [Int]) throws -> [Int] {
         guard !numbers.isEmpty else { return [] }
         let kept = try generations().filter { !numbers.contains($0) }.compactMap { try? backup($0) }
         try remove(numbers, keepingFilesOf: kept)
@@ -152,7 +168,8 @@ struct VolumeHistory: Sendable {
 
     /// Divides the generations into those that must stay and the others, oldest first.
     ///
-    /// Generations after `number` always stay. If the newest generation is incomplete, every
+    /// Generations after `number` always stay. So does `spared`, or if that had to make room, the
+    /// oldest later one. If the newest generation is incomplete, every
     /// generation whose successor lost files stays too, so that those files can be restored.
     /// Returns `nil` if a metadata file that stays is unreadable, since it may name any data file.
     private func divide(keeping count: Int, upTo number: Int, sparing spared: Int?) throws -> (
@@ -164,6 +181,9 @@ struct VolumeHistory: Sendable {
         var kept = backups[oldest...].compactMap(\.self)
         guard kept.count == numbers.count - oldest else { return nil }
         var expendable: [(number: Int, file: String?)] = []
+        let sparedIndex = spared.flatMap { spared in
+            numbers.indices.first { numbers[$0] >= spared && backups[$0]?.first ?? .max <= spared }
+        }
         // The deletion of a volume does not make up for what its last backup lacks.
         let isWhole = kept.compactMap(\.content).last?.isWhole ?? true
         for index in 0..<oldest {
@@ -171,7 +191,7 @@ struct VolumeHistory: Sendable {
             let isLastWithFiles =
                 !isWhole
                 && content.flatMap { backups[index + 1]?.content?.hasLost(since: $0) } == true
-            if let backup = backups[index], isLastWithFiles || numbers[index] == spared {
+            if let backup = backups[index], isLastWithFiles || index == sparedIndex {
                 kept.append(backup)
             } else {
                 expendable.append((numbers[index], content?.file))
