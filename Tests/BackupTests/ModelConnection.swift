@@ -245,13 +245,16 @@ extension ModelConnection: RestoreTarget {
         }
     }
 
-    func deletedKeys(of name: VolumeName, on node: PeerAddress) async throws -> Set<NeedleKey> {
-        try await request {
-            guard bug != .deletesAreNotListed else { return [] }
+    func readIndex(
+        of name: VolumeName, on node: PeerAddress, _ note: (NeedleKey, _ isDeleted: Bool) -> Void
+    ) async throws {
+        let states: [KeyState] = try await request {
             let volume = try cluster.volume(name.id)
             try volume.prepareFingerprints()
-            let states = try volume.keyStates(from: 0, through: .max, limit: 1000)
-            return Set(states.filter(\.isDeleted).map(\.key))
+            return try volume.keyStates(from: 0, through: .max, limit: 1000)
+        }
+        for state in states where bug != .deletesAreNotListed || !state.isDeleted {
+            note(state.key, state.isDeleted)
         }
     }
 

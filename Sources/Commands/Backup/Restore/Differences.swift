@@ -38,6 +38,7 @@ struct Differences {
     private static func description(of outcome: Outcome) -> String? {
         switch outcome {
         case .unreadable: "unreadable in the cluster"
+        case .unrestorable: "unreadable in the cluster and not in the backup"
         case .missing: "absent, either lost or deleted before a vacuum"
         case .older: "with an older modification time than in the backup"
         case .changed: "changed since the backup and left so"
@@ -61,6 +62,9 @@ struct Differences {
         switch outcome {
         case .unreadable:
             return "\(restore("-damaged")) replaces only the \(files) with the backup's version"
+        case .unrestorable:
+            return "\(commands.weed("volume verify \(backup.volume)")) lists the whole ids, under "
+                + "which to upload the \(files) again, or to delete them"
         case .missing:
             return "only if the volume has lost files, run \(restore("-lost")), which puts back "
                 + "\(files), and so revives any of them that a client has deleted"

@@ -12,6 +12,8 @@ struct FileRestorer: Sendable {
         case changed, older
         /// A replica cannot read the file, and none has another version.
         case unreadable
+        /// No replica can read the file, and the backup lacks it.
+        case unrestorable
         /// The cluster has another file, with another cookie, under the same key.
         case keyInUse
         /// The backup has no usable version of the file.
@@ -42,10 +44,7 @@ struct FileRestorer: Sendable {
         func takeUndeleted() async throws -> [FileID] {
             guard !missing.isEmpty else { return [] }
             defer { missing = [] }
-            var deleted: Set<NeedleKey> = []
-            for node in members {
-                deleted.formUnion(try await target.deletedKeys(of: volume.backup.name, on: node))
-            }
+            let deleted = try await indexedKeys { _, isDeleted in isDeleted }
             for id in missing where deleted.contains(id.key) { differences.add(id, .deleted) }
             return missing.filter { !deleted.contains($0.key) }
         }
@@ -59,7 +58,52 @@ struct FileRestorer: Sendable {
             }
         }
         for id in try await takeUndeleted() { differences.add(id, .missing) }
+        if options.replacesDamaged {
+            for id in try await unrestorableFiles() { differences.add(id, .unrestorable) }
+        }
         return differences
+    }
+
+    /// Returns the keys whose last entry in the index of any replica is wanted.
+    private func indexedKeys(where isWanted: (NeedleKey, _ isDeleted: Bool) -> Bool) async throws
+        -> Set<NeedleKey>
+    {
+        var all: Set<NeedleKey> = []
+        for node in members {
+            var keys: Set<NeedleKey> = []
+            try await target.readIndex(of: volume.backup.name, on: node) { key, isDeleted in
+                if isWanted(key, isDeleted) { keys.insert(key) } else { keys.remove(key) }
+            }
+            all.formUnion(keys)
+        }
+        return all
+    }
+
+    /// Reads the files that the backup lacks, and returns those that no replica can read.
+    private func unrestorableFiles() async throws -> [FileID] {
+        let later = try await indexedKeys { key, isDeleted in
+            !isDeleted && (try? volume.image.keys(from: key, limit: 1))?.keys != [key]
+        }
+        var ids: [FileID] = []
+        await OrderedWork.run(later.sorted(), parallel: FileRestorer.parallel) { key in
+            let isLost = await isUnreadable(key)
+            return (key, isLost)
+        } deliver: { (key: NeedleKey, isLost: Bool) in
+            if isLost { ids.append(FileID(volume: volume.backup.volume, key: key, cookie: 0)) }
+        }
+        return ids
+    }
+
+    private func isUnreadable(_ key: NeedleKey) async -> Bool {
+        var isDamaged = false
+        for node in members {
+            switch await target.stat(key, in: volume.backup.name, on: node).file {
+            case .there: return false
+            case .unreadable: isDamaged = true
+            case .missing, .unreachable: break
+            }
+        }
+        return isDamaged
     }
 
     /// Returns whether the replicas have every usable file exactly as the backup has it.

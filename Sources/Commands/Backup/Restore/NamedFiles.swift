@@ -65,7 +65,7 @@ struct NamedFiles {
         case .restored where volume.mayBeOutdated(file):
             throw ClientFailure("the backup is damaged: what was put back may be an older version")
         case .restored: return true
-        case .damaged:
+        case .damaged, .unrestorable:
             throw ClientFailure(
                 "the backup is damaged and may have an older version than the cluster")
         case .same:

@@ -123,14 +123,12 @@ package struct RemoteTarget: RestoreTarget {
             .stat(key, in: volume, acceptsLoss: true)
     }
 
-    package func deletedKeys(of volume: VolumeName, on node: PeerAddress) async throws -> Set<
-        NeedleKey
-    > {
-        var keys: Set<NeedleKey> = []
+    package func readIndex(
+        of volume: VolumeName, on node: PeerAddress, _ note: (NeedleKey, _ isDeleted: Bool) -> Void
+    ) async throws {
         try await cluster.channels.readIndex(of: volume, on: node, timeout: nil) { row in
-            if row.isDelete { keys.insert(row.key) } else { keys.remove(row.key) }
+            note(row.key, row.isDelete)
         }
-        return keys
     }
 
     package func write(

@@ -14,7 +14,7 @@ package struct RestoreRun {
     private static let keyLimit: NeedleKey = 1 << 63
     /// The outcomes that a volume's result names, with the safest remedy first.
     private static let reportedOutcomes: [FileRestorer.Outcome] = [
-        .unreadable, .missing, .older, .changed, .deleted, .keyInUse, .damaged,
+        .unreadable, .unrestorable, .missing, .older, .changed, .deleted, .keyInUse, .damaged,
     ]
 
     let target: any RestoreTarget

@@ -30,8 +30,12 @@ package protocol RestoreTarget: ArrivalAccess {
     func replicate(_ id: VolumeID, as replication: ReplicaPlacement) async throws
     /// Asks the server `node` to read and verify a file, and returns the file's status.
     func stat(_ key: NeedleKey, in volume: VolumeName, on node: PeerAddress) async -> FileStatus
-    /// Returns the keys whose deletion the replica on `node` records, as it does until a vacuum.
-    func deletedKeys(of volume: VolumeName, on node: PeerAddress) async throws -> Set<NeedleKey>
+    /// Passes the index of the replica on `node` to `note`; a key's last entry counts.
+    ///
+    /// The index records a delete until a vacuum.
+    func readIndex(
+        of volume: VolumeName, on node: PeerAddress, _ note: (NeedleKey, _ isDeleted: Bool) -> Void
+    ) async throws
     /// Writes a raw record of format `version` to all members, through the server `node`.
     ///
     /// Returns `false` if the file exists and was not replaced. A file is replaced only if
