@@ -43,6 +43,8 @@ struct KeyStates: Sendable {
     private(set) var currentSince: Duration?
     /// The replica has the tombstone of every delete since this time.
     private(set) var tombstonesSince: Duration?
+    /// Whether the replica has ever dropped its tombstones.
+    private(set) var wasRewritten = false
 
     /// Reads the states; a replica of `nil` has no files.
     init(_ keys: [NeedleKey], on replica: SiteReplica?, _ environment: any MirrorEnvironment)
@@ -55,6 +57,7 @@ struct KeyStates: Sendable {
         receivedAt = environment.now
         currentSince = receivedAt - reply.currentFor
         tombstonesSince = receivedAt - reply.keepsTombstonesFor
+        wasRewritten = reply.keepsTombstonesFor < PeerReadReply.forever
     }
 
     subscript(key: NeedleKey) -> PeerReadReply.Key? { states[key] }

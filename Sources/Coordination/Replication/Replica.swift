@@ -85,8 +85,6 @@ final class Replica: Sendable {
         }
     }
 
-    private static let forever = Duration.seconds(Int32.max)
-
     let volume: Volume
     let openedAt: Duration
     let state: Mutex<State>
@@ -122,7 +120,7 @@ final class Replica: Sendable {
     @discardableResult
     func timeWithoutRewrite(at now: Duration) -> Duration {
         let number = volume.info.compactRevision
-        guard number > 0 else { return Replica.forever }
+        guard number > 0 else { return PeerReadReply.forever }
         return state.withLock { state in
             if let seen = state.revision, seen.number == number { return now - seen.since }
             state.revision = (number, now)

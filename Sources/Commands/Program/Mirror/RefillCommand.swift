@@ -77,6 +77,22 @@ struct RefillCommand: Previewable {
         for (id, reason) in plan.failures {
             preview.add(volume: id) { throw CommandFailure(reason) }
         }
+        for (id, count) in plan.uncertain.sorted(by: <) {
+            preview.add(volume: id) { throw omission(of: [id: count], other) }
+        }
+    }
+
+    /// Returns the failure for the files that are left out, given their number in each volume.
+    private func omission(of counts: [VolumeID: Int], _ other: RemoteSite) -> CommandFailure {
+        let files = Quantity.count(counts.values.reduce(0, +), "file")
+        let listing = PrintedCommand.weed(
+            "mirror resolve -peer=\(RemoteSite(admin.masters).name.shellWord) -keepUploads "
+                + "-dir=\(directory.shellWord) -dryRun \(counts.keys.sorted().arguments)",
+            master: other.name)
+        return CommandFailure(
+            "\(files) of \(other.name) left out, which a client may have deleted here before a vacuum: "
+                + "\(listing) lists them; without -dryRun, it copies them, and so revives up to \(files)"
+        )
     }
 
     func run() throws {
@@ -93,7 +109,9 @@ struct RefillCommand: Previewable {
         let account = try ResolutionAccount(directory: directory, isLazy: true)
         let result = try LiveMirror().run { try await refill(other, $0).run(plan, output: account) }
         var lines = groups(result, other).map { "volume \($0.ranges): \($1)" } + account.lines
-        if lines.isEmpty, result.failures.isEmpty { lines = ["no volume is lost"] }
+        if lines.isEmpty, result.failures.isEmpty, result.uncertain.isEmpty {
+            lines = ["no volume is lost"]
+        }
         if admin.format == .json || !lines.isEmpty {
             admin.format.print(lines.map(Terminal.line).joined(separator: "\n")) { json in
                 json.array("forgottenVolumes") { json in for id in result.lost { json.value(id) } }
@@ -103,10 +121,11 @@ struct RefillCommand: Previewable {
                 account.write(to: &json)
             }
         }
-        let failed = result.failures.map(\.volume).ranges.filter { $0 != "," }
+        let failed = result.failures.map(\.volume).sorted().arguments
         try ResolveCommand.finish(
             result.failures, "refilled",
             next: "run `weed mirror refill -master=\(RemoteSite(admin.masters).name.shellWord) "
                 + "-peer=\(other.name.shellWord) \(failed)`")
+        guard result.uncertain.isEmpty else { throw omission(of: result.uncertain, other) }
     }
 }

@@ -14,6 +14,8 @@ package struct Refill {
         package var lost: [VolumeID] = []
         /// The volumes of which the other site has files that the site lacks or cannot read.
         package var available: [VolumeID] = []
+        /// How many files of each volume are left out, because a client may have deleted them.
+        package var uncertain: [VolumeID: Int] = [:]
         /// The volumes that stay as they are, because the other site cannot replace them.
         package var failures: [(volume: VolumeID, reason: String)] = []
 
@@ -23,12 +25,15 @@ package struct Refill {
     /// Finds the volumes to which a dry run would copy files.
     private final class Survey: ResolutionOutput {
         let volumes = Mutex<Set<VolumeID>>([])
+        let uncertain = Mutex<[VolumeID: Set<NeedleKey>]>([:])
 
         func save(_: PeerReadReply.Piece, at _: UInt64, of _: VolumeID, isFromPrimary _: Bool) {}
         func sync() {}
 
         func note(_ resolution: Resolution, of file: FileID) {
             if resolution == .copied { volumes.withLock { _ = $0.insert(file.volume) } }
+            guard resolution == .uncertain else { return }
+            uncertain.withLock { _ = $0[file.volume, default: []].insert(file.key) }
         }
     }
 
@@ -49,10 +54,7 @@ package struct Refill {
         let sites = try await environment.retrying(for: SiteRoles.patience) {
             () throws(StepError) in try await refresh()
         }
-        let largest = max(sites[0].ids.volume, sites[1].ids.volume)
-        if case let unknown = named.filter({ $0 > largest }), !unknown.isEmpty {
-            throw StepError(.refused, "neither site has had volume \(unknown.listed(20))")
-        }
+        try Resolver.requireAssigned(named, by: sites)
         var plan = Plan(status: sites[0].status)
         // The site that has lost its masters too knows no lag, so the other one's counts.
         if plan.status.state.role == .primary { plan.status.lag = sites[1].status.lag }
@@ -81,6 +83,7 @@ package struct Refill {
             let survey = Survey()
             plan.failures += try await resolve(present, isDryRun: true, survey)
             plan.available = (plan.available + survey.volumes.withLock { $0 }).sorted()
+            plan.uncertain = survey.uncertain.withLock { $0.mapValues(\.count) }
             plan.dropFailed()
         }
         let ids = Set(plan.available + plan.lost).sorted()
@@ -150,6 +153,7 @@ package struct Refill {
         options.volumes = ids
         options.isDryRun = isDryRun
         options.warnsOfRoom = false
+        options.sparesVacuumed = true
         var resolver = Resolver(other.site, primary: own.site, options, output: output, environment)
         return try await resolver.run().failures
     }

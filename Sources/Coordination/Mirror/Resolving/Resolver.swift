@@ -20,6 +20,8 @@ package struct Resolver {
         package var isDryRun = false
         /// Whether to say first if the volumes that the primary lacks may not fit there.
         var warnsOfRoom = true
+        /// Whether a standby's file stays disputed if a vacuum may have dropped the primary's delete of it.
+        var sparesVacuumed = false
 
         package init(_ choice: Choice) { self.choice = choice }
 
@@ -73,10 +75,7 @@ package struct Resolver {
         }
         let known = views[0].volumes
         summary.absent = options.volumes.filter { !known.contains($0) }
-        let largest = max(sites[0].overview.ids.volume, sites[1].overview.ids.volume)
-        if case let unknown = summary.absent.filter({ $0 > largest }), !unknown.isEmpty {
-            throw StepError(.refused, "\(views[0].site.name) has no volume \(unknown.listed(20))")
-        }
+        try Self.requireAssigned(summary.absent, by: sites.map(\.overview))
         guard !isFenced || options.keeps || options.volumes.isEmpty else {
             throw StepError(
                 .refused,
@@ -121,6 +120,14 @@ package struct Resolver {
             isFenced && options.keeps && !(options.volumes.isEmpty && summary.failures.isEmpty)
         if !options.isDryRun, !summary.staysFenced { try await finish(dropping: summary.dropped) }
         return summary
+    }
+
+    /// Throws for ids that no site has assigned, which an operator must have mistyped.
+    static func requireAssigned(_ ids: [VolumeID], by sites: [SiteOverview]) throws(StepError) {
+        let unknown = ids.filter { id in sites.allSatisfy { id > $0.ids.volume } }
+        guard unknown.isEmpty else {
+            throw StepError(.refused, "neither site has had volume \(unknown.listed(20))")
+        }
     }
 
     /// Reads the key, and withdraws it for later runs, because this one gives the primary larger ones.

@@ -93,6 +93,11 @@ struct VolumeResolver {
         let wins: Bool
         if !isFenced {
             guard isDisputed else { return nil }
+            if options.sparesVacuumed, !isWhole, theirs[key] == nil, theirs.wasRewritten,
+                isAfter(theirs.tombstonesSince, history.primarySince)
+            {
+                return .uncertain
+            }
             // What a primary has in a volume that it was just given comes from its clients.
             wins = isWhole ? theirs[key] == nil : other == nil || other?.cookie == state.cookie
         } else if isWhole || isAfter(mine.time(of: state), history.ownSince) {

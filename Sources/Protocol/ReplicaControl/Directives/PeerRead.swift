@@ -151,6 +151,8 @@ package struct PeerReadReply: Sendable, Hashable {
     package var currentFor = Duration.zero
     /// In a reply to `states`, how long the replica has certainly kept every tombstone.
     package var keepsTombstonesFor = Duration.zero
+    /// The value of ``keepsTombstonesFor`` for a replica that was never rewritten.
+    package static let forever = Duration.seconds(Int32.max)
 
     package init() {}
 

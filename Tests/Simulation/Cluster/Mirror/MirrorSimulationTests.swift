@@ -323,6 +323,40 @@ import Testing
         }
     }
 
+    @Test func aSecondRefillRevivesNoVacuumedFile() {
+        play(catching: [.vacuumKeepsTombstones: 7]) { m, files in
+            m.killProcesses()
+            m.ledger.hasSplit = true
+            for machine in m.a.world.machines {
+                machine.wipe()
+                machine.start()
+            }
+            try m.run(for: 4 * second)
+            try MirrorOperator(m).followRefill(of: [1], on: m.a)
+            try m.run(for: 4 * second)
+            try m.change(files[0], on: m.a, isDelete: true)
+            try m.run(for: 6 * second)
+            for machine in m.a.world.machines { _ = m.a.world.command(.vacuum, 1, machine) }
+            try m.wait(for: "a compaction") { m.a.world.coverage.counts["compactions"] != nil }
+            try m.run(for: second)
+            try MirrorOperator(m).followRefill(of: [1], on: m.a)
+            if m.ledger.contents(of: files[0], on: m.a).contains(where: { $0 != nil }) {
+                m.fail(7, "a deleted file is back")
+            }
+        }
+    }
+
+    @Test func aLateReportKeepsTheNoteOfAPromotion() {
+        var before = SiteState()
+        before.pair = 1
+        before.generation = 2
+        var after = before
+        after.generation = 3
+        let promoted = SiteNote().updated(in: after) { $0.largestKey = 7 }
+        #expect(promoted.updated(in: before) { $0.findings.damagedFiles = 1 } == promoted)
+        #expect(promoted.updated(in: after) { $0.findings.damagedFiles = 1 }.largestKey == 7)
+    }
+
     @Test func aStandbyRemembersDeletedVolumesWithoutItsPrimary() {
         play(catching: [:]) { m, _ in
             m.ledger.deletedVolumes.insert(1)
