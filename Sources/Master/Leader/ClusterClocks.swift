@@ -7,10 +7,12 @@ import ReplicaControl
 /// How the clocks of the other masters and of the volume servers compare with the leader's.
 package struct ClusterClocks {
     private let servers: [(url: String, clock: ClockStatus)]
+    private let topology: Topology?
     private let followers: [(url: String, lead: Int64)]
 
     package init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
         servers = topology?.sortedServers.map { ($0.url, $0.condition.clock) } ?? []
+        self.topology = topology
         self.followers = followers.map { ($0.address, $0.clockLead) }
     }
 
@@ -40,11 +42,12 @@ package struct ClusterClocks {
             (own.jump > 0 ? [("master \(address)", own.jump)] : [])
             + jumped.map { ("volume server \($0.url)", $0.clock.jump) }
         guard !jumps.isEmpty else { return [] }
+        let volumes = topology?.sortedServers.flatMap { $0.volumes.values.map(\.info) } ?? []
         // A clock that has jumped to the time of the others has most likely been corrected.
         return [
             .clockJump(
                 jumps, isSuspect: own.jump > 0 && jumped.count == servers.count,
-                confirmAt: (jumped.first ?? servers.first)?.url)
+                confirmAt: (jumped.first ?? servers.first)?.url, volumes: volumes)
         ]
     }
 

@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 extension HealthIssue {
     /// Returns the issue for clocks that differ; each of `differences` names two machines.
@@ -11,16 +11,24 @@ extension HealthIssue {
     }
 
     /// Returns the issue for clocks that have jumped ahead by some seconds, and are not trusted yet.
+    ///
+    /// `volumes` may list a volume once for each of its replicas.
     package static func clockJump(
-        _ jumps: [(String, Int64)], isSuspect: Bool, confirmAt server: String?
+        _ jumps: [(String, Int64)], isSuspect: Bool, confirmAt server: String?,
+        volumes: [VolumeInfo]
     ) -> HealthIssue {
         let command = "curl -X POST \(server ?? "<volume server>")/clock/confirm"
+        let counts = Dictionary(
+            volumes.filter { !$0.ttl.isNone }.map { ($0.id, $0.fileCount) }, uniquingKeysWith: max)
         return HealthIssue(
             isSuspect ? .attention : .note, "A clock has jumped: expired files are kept for now",
             reasons: jumps.map { "\($0) jumped ahead by \(Quantity.time($1))" }.limited,
             remedy:
                 "Check the time there with `date -u`. If it is wrong, correct it. If it is right, "
                 + "it is trusted within an hour. To delete at once all that has expired by it, "
-                + "including files uploaded while the clock was behind: `\(command)`")
+                + "including files uploaded while the clock was behind, which is up to "
+                + "\(Quantity.count(counts.values.reduce(0, +), "file")) in "
+                + "\(Quantity.count(counts.count, "volume")) with a TTL, and any other file that has "
+                + "one: `\(command)`")
     }
 }

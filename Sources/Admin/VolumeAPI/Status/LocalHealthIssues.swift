@@ -136,7 +136,7 @@ struct LocalHealthIssues {
         let node = service.url.shellWord
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -node=\(node)"
-            + "\(masterFlag) \(ids.map(String.init).joined(separator: " "))`. "
+            + "\(masterFlag) \(ids.arguments)`. "
         if !copied.isEmpty, case .catalog = service.replicas.masters {
             remedy +=
                 "Files that are intact on another replica are repaired from it automatically. "
@@ -167,7 +167,7 @@ struct LocalHealthIssues {
                 + "check the disk. See first whether another replica has them: "
                 + "`weed cluster status\(masterFlag)`. If none has, accept that deleted and old files "
                 + "of \(Quantity.count(ids.count, "volume")) may return: `weed volume mark -writable "
-                + "-node=\(service.url.shellWord)\(masterFlag) \(ids.map(String.init).joined(separator: " "))`"
+                + "-node=\(service.url.shellWord)\(masterFlag) \(ids.arguments)`"
         )
     }
 
@@ -218,7 +218,9 @@ struct LocalHealthIssues {
             ])
         }
         guard clock.jump > 0 else { return nil }
-        return .clockJump([(name, clock.jump)], isSuspect: false, confirmAt: service.url)
+        return .clockJump(
+            [(name, clock.jump)], isSuspect: false, confirmAt: service.url,
+            volumes: service.store.volumes.map(\.info))
     }
 
     private var opening: HealthIssue? {
