@@ -11,6 +11,7 @@
     refilled        -full resumes the backups of a volume that came back from a standby
     damaged_backup  -full makes a new copy
     reused_id       -full backs up a volume whose id another collection had, and the saved rules come back
+    diverged        `volume merge` lists the file that only one replica has, and the backup is complete after the merge
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
@@ -18,7 +19,6 @@ The binary is WEED_BINARY. The servers use free ports on loopback.
 import contextlib
 import re
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
@@ -26,8 +26,10 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Tests/System/lib"))
 from cells import check
-from ledger import Ledger, follow, printed_commands
+from checked_files import digest
+from ledger import Ledger, follow, follow_in_shell, printed_commands
 from local_cluster import Cluster, run_scenarios
+from remedy_table import follows
 
 # The space checks that every printed command quotes the directory.
 DIRECTORY = "-dir=my backup"
@@ -71,6 +73,7 @@ def replace_disk(cluster, server):
     cluster.add(1)
 
 
+@follows("restore -replaceLost")
 def lost_volume(cluster, ledger):
     start(cluster, ledger, files=800)
     cluster.run("backup", DIRECTORY)
@@ -95,6 +98,7 @@ def lost_volume(cluster, ledger):
     ledger.check()
 
 
+@follows("restore -damaged", "volume verify")
 def unreadable(cluster, ledger):
     fids = spare(ledger, start(cluster, ledger)[:6])
     cluster.run("backup", DIRECTORY)
@@ -107,9 +111,18 @@ def unreadable(cluster, ledger):
         follow(cluster, advice(cluster.run("restore", DIRECTORY, fids[0], code=1), f"-damaged {fids[0]} "))
         output = cluster.run("restore", DIRECTORY, code=1, says="only the 3 files")
         follow(cluster, advice(output, "-damaged 1 "), says="3 restored")
+        ledger.expect(later := "1,7fff637037d6", {"deleted"})
+        ledger.change(later, content := later.encode() + ledger.random.randbytes(2000))
+        spare(ledger, [later])
+        damage(cluster.servers[0].directory / "pics_1.dat", later)
+        output = cluster.run("restore -damaged 1", DIRECTORY, code=1, says="1 unreadable in the cluster and not in the backup (1,7fff")
+        follow(cluster, advice(output, "volume verify 1 "), code=1, says=later)
+        ledger.change(later, content)
+        cluster.run("restore -damaged 1", DIRECTORY)
     ledger.check()
 
 
+@follows("restore", "restore -lost", "restore -overwrite", "backup -full")
 def rolled_back(cluster, ledger):
     fids = spare(ledger, start(cluster, ledger)[:2])
     (server,), image = cluster.servers, cluster.base / "image"
@@ -171,6 +184,7 @@ def changed_file(cluster, ledger):
     check(ledger.check(excused=[fid]).stale == {fid}, "the file is not back")
 
 
+@follows("volume accept -node")
 def stale_replica(cluster, ledger):
     fids = spare(ledger, start(cluster, ledger, servers=3, replication="001")[:2])
     cluster.run("backup", DIRECTORY)
@@ -189,9 +203,11 @@ def stale_replica(cluster, ledger):
         output = follow(cluster, advice(cluster.run("restore", DIRECTORY, 1, code=1), "-replaceLost 1 "), code=1, says="its 40 files")
         follow(cluster, advice(output, "volume accept"))
         ledger.await_changes(10)
-    ledger.check(excused=fids[1:])
+    found = ledger.check(excused=fids[1:])
+    check(found.revived == {fids[1]}, f"the accepted replica is not the one that missed the delete: {found}")
 
 
+@follows("rm")
 def forgotten(cluster, ledger):
     start(cluster, ledger)
     (unwanted,), (empty,) = cluster.grow("old", "-count=1"), cluster.grow("empty", "-count=1")
@@ -204,7 +220,7 @@ def forgotten(cluster, ledger):
         output = cluster.run("backup", DIRECTORY, "-full", code=1, says=f"volume {empty}: deleted")
         follow(cluster, advice(output, "-replaceLost 1 "), says="40 files verified")
         check("deletes its 1 generation" in output, f"the removal has no count:\n{output}")
-        subprocess.run(re.findall(r"`(rm [^`]*)`", output)[1], shell=True, check=True, cwd=cluster.base)
+        follow_in_shell(cluster, re.findall(r"`(rm [^`]*)`", output)[1])
         ledger.await_changes(10)
         cluster.run("backup", DIRECTORY, says="is complete")
     ledger.check()
@@ -249,6 +265,7 @@ def damaged_backup(cluster, ledger):
     ledger.check()
 
 
+@follows("collection set")
 def reused_id(cluster, ledger):
     cluster.start(1)
     cluster.grow("old", "-count=1")
@@ -267,6 +284,23 @@ def reused_id(cluster, ledger):
     ledger.check()
 
 
+@follows("volume merge")
+def diverged(cluster, ledger):
+    start(cluster, ledger, servers=2, replication="001")
+    fid = "1,7fff637037d6"
+    cluster.request(cluster.servers[0].port, f"/{fid}?type=replicate", "PUT", b"only here")
+    with ledger.traffic():
+        cluster.wait("the difference", lambda: cluster.run("status", code=1, says="replicas that differ"))
+        command = advice(cluster.run("backup", DIRECTORY, code=1, says="its replicas differ"), "volume merge 1 ")
+        follow(cluster, command, code=1, says=fid)
+        cluster.run("backup", DIRECTORY, code=1, says="its replicas differ")
+        cluster.run("volume merge -yes 1")
+        cluster.wait("a complete backup", lambda: cluster.run("backup", DIRECTORY, says="is complete"))
+        ledger.await_changes(10)
+    ledger.expect(fid, {digest(b"only here")})
+    ledger.check()
+
+
 if __name__ == "__main__":
     run_scenarios("backup-advice", __doc__, [lost_volume, unreadable, rolled_back, vacuumed, changed_file, stale_replica, forgotten,
-                                             refilled, damaged_backup, reused_id], prepare=Ledger)
+                                             refilled, damaged_backup, reused_id, diverged], prepare=Ledger)

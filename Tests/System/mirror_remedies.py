@@ -5,6 +5,9 @@
     drop_deleted  the takeover that a dry run advises keeps deleted volumes deleted
     disputes      files that a restored primary has lost are given back, or discarded, and no deleted volume with them
     refill        each site loses its disk, with an empty and a deleted volume among the others
+    refill_again  a second refill leaves out the files that were deleted and vacuumed since the first
+    undelete      a deleted volume is brought back before a switchover would drop it
+    marked        a read-only mark on the standby is removed
     fence         an interrupted switchover is undone; a promotion warns of read-only marks
     damage        a file that the primary cannot read is named, also by a takeover
     lost_shards   a standby that cannot read its shards is behind until the files are copied again; a primary is refilled
@@ -29,9 +32,10 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
 from cells import check
 from checked_files import DELETED, Files, in_parallel
-from ledger import Ledger, follow, printed_commands
+from ledger import Ledger, follow, follow_in_shell, pasted, printed_commands
 from local_cluster import Node, run_scenarios
 from mirror import Sites, upload
+from remedy_table import follows
 
 
 def advice(site, says):
@@ -62,6 +66,7 @@ def is_served(site, fid):
     return site.request(site.servers[0].port, f"/{fid}").status == 200
 
 
+@follows("mirror run", "mirror promote -force -dryRun", "mirror resolve -keepUploads", "delete")
 def way_back(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1), lab.follow("-maxLag=2s")
@@ -81,7 +86,7 @@ def way_back(lab, ledger):
     b.masters[0].start(), b.await_servers()
 
     start, *_ = advice(b, "no mirror process")
-    lab.start_process(start.split()[1:])
+    lab.start_process(pasted(start).split()[1:])
     preview, = advice(b, "cannot be reached")
     for said in follow(lab, preview), b.run("mirror promote -force -yes"):
         check("leaver" in said and "later -ttl=30d" in said, f"the promotion says only: {said}")
@@ -100,11 +105,12 @@ def way_back(lab, ledger):
         ledger.await_changes(10)
     found = ledger.check(excused=unshipped_deletes)
     check(found.revived == set(unshipped_deletes), f"the way back has deleted files in use: {found}")
-    subprocess.run(printed_commands(said)[0].replace("weed", lab.weed, 1), shell=True, check=True, cwd=lab.base, capture_output=True)
+    follow_in_shell(lab, printed_commands(said)[0])
     check(not is_served(b, leaver), "the file of the deleted collection is still there")
     compare(lab, ledger, a)
 
 
+@follows("mirror promote -force -dropDeleted")
 def drop_deleted(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1), lab.follow()
@@ -123,6 +129,7 @@ def drop_deleted(lab, ledger):
     ledger.check()
 
 
+@follows("mirror resolve -keepUploads -dryRun", "mirror resolve -keepUploads", "mirror resolve -discard")
 def disputes(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1), lab.follow()
@@ -159,6 +166,7 @@ def refill_command(site):
     return next(command for command in advice(site, "unavailable") if "volume list" not in command)
 
 
+@follows("mirror refill")
 def refill(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1), lab.follow()
@@ -193,6 +201,54 @@ def refill(lab, ledger):
     a.settle(0)
 
 
+def refill_again(lab, ledger):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow()
+    ledger.query += "&writableVolumeCount=1"
+    deleted = ledger.upload(10)[:3]
+    ledger.changeable = []
+    lab.await_sync(b), lab.process.kill()
+    replace_disk(a)
+    follow(lab, command := refill_command(a), says="10 files copied")
+    for fid in deleted:
+        ledger.change(fid, None)
+    a.run("volume vacuum -garbageThreshold=0")
+    with ledger.traffic():
+        listing = printed_commands(follow(lab, command, code=1, says="3 files"))[0]
+        check(set(re.findall(r"^\d+,\w+", follow(lab, listing), re.MULTILINE)) == set(deleted), "other files are listed")
+        ledger.await_changes(10)
+    ledger.check()
+
+
+@follows("mirror resolve -keep")
+def undelete(lab, ledger):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow()
+    ledger.upload(10)
+    leaver = delete_collection(lab, ledger)
+    with ledger.traffic():
+        command, = printed_commands(b.run("mirror promote -dryRun", says="to bring back 1 volume"))
+        follow(lab, command)
+        ledger.await_changes(10)
+    check(is_served(a, leaver), "the volume is not back")
+    compare(lab, ledger, b)
+
+
+@follows("volume mark -writable")
+def marked(lab, ledger):
+    a, b = lab.a, lab.b
+    a.start(1), b.start(1), lab.follow("-maxLag=2s")
+    ledger.query += "&writableVolumeCount=1"
+    volume = ledger.upload(10)[0].split(",")[0]
+    lab.await_sync(b)
+    b.run("volume mark -readonly", volume)
+    with ledger.traffic():
+        follow(lab, advice(a, "remove the mark")[0])
+        ledger.await_changes(10)
+    compare(lab, ledger, b)
+
+
+@follows("mirror promote")
 def fence(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1), lab.follow()
@@ -214,6 +270,7 @@ def fence(lab, ledger):
     compare(lab, ledger, b)
 
 
+@follows("volume verify")
 def damage(lab, ledger):
     a, b = lab.a, lab.b
     a.start(1), b.start(1)
@@ -322,5 +379,5 @@ def stored(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("mirror_remedies", __doc__, [way_back, drop_deleted, disputes, refill, fence, damage, lost_shards, backlog, first_copy, disk_move,
-                                             same_address, stored], Sites, lambda lab, generator: Ledger(lab.a, generator))
+    run_scenarios("mirror_remedies", __doc__, [way_back, drop_deleted, disputes, refill, refill_again, undelete, marked, fence, damage, lost_shards,
+                                             backlog, first_copy, disk_move, same_address, stored], Sites, lambda lab, generator: Ledger(lab.a, generator))

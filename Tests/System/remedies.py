@@ -2,11 +2,13 @@
 """Follows the remedies that status prints, as printed, while a client goes on writing, and compares the files with a ledger.
 
 Every printed command must be in docs/reference/remedies.md, and the first one of each remedy must lose nothing. `table` checks the
-page against the sources. WEED_BINARY names the binary.
+page against the sources, and that a scenario follows each row of it, and of the tables for backups and mirrors. WEED_BINARY names the binary.
 """
 
+import importlib
 import os
 import re
+import shlex
 import shutil
 import signal
 import sys
@@ -17,11 +19,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parent / "lib"))
 import remedy_table
 from cells import check
-from ledger import Ledger, follow, printed_commands
-from local_cluster import run_scenarios
-from mirror import Sites
+from harness import LOOPBACK
+from ledger import Ledger, follow, follow_in_shell, pasted, printed_commands
+from local_cluster import Cluster, Node, run_scenarios
+from mirror import Site, Sites
 from procedures import Example
-from remedy_table import form
+from remedy_table import follows, form
 
 HARMLESS = remedy_table.listed("Commands that lose nothing")
 
@@ -36,7 +39,11 @@ class Operator(Example):
     def remedy(self, wanted):
         """Waits for the remedy that has a command of this form, and returns it."""
         def find():
-            remedies = [issue["remedy"] for issue in self.ask("/cluster/report")["troubles"]]
+            issues = self.ask("/cluster/report")["troubles"]
+            remedies = [issue["remedy"] for issue in issues]
+            # Status prints the reasons before the remedy.
+            for reason in (reason for issue in issues for reason in issue.get("reasons") or []):
+                assert set(remedy_table.forms_in(reason)) <= HARMLESS, reason
             for forms in ([form(command.removeprefix("weed ")) for command in printed_commands(text)] for text in remedies):
                 assert set(forms) <= remedy_table.listed() and set(forms[:1]) <= HARMLESS, remedies
             check(found := [text for text in remedies if self.command(text, wanted)], str(remedies))
@@ -59,7 +66,7 @@ class Operator(Example):
         return remedy
 
     def end(self, ledger, excused=(), shards=0):
-        """Waits for health and for more changes, and returns the differences from the ledger."""
+        """Waits for health and for more changes, and returns the differences from the ledger, which only `excused` files may have."""
         self.settle(shards)
         ledger.await_changes(20)
         return ledger.check(excused=excused)
@@ -82,8 +89,17 @@ def table(*_):
     missing = {words: name for words, name in remedy_table.printable().items() if words not in remedy_table.listed()}
     check(not missing, f"docs/reference/remedies.md lacks {missing}")
     check(None not in remedy_table.listed(), "docs/reference/remedies.md has a command that does not exist")
+    for script in "storage_remedies", "backup_advice", "mirror_remedies":
+        importlib.import_module(script)
+    check(remedy_table.unfollowed([{"volume repair"}, {"version"}], "remedies") == [{"version"}], "a row without a scenario is not noticed")
+    for page, heading, column, *scripts in (("reference/remedies.md", "Commands", 0, "remedies", "storage_remedies"),
+                                            ("operations/backup.md", "What the suggested commands do", 1, "backup_advice"),
+                                            ("operations/mirror.md", "What the printed commands do", 1, "mirror_remedies")):
+        check(rows := remedy_table.rows(page, heading, column), f"docs/{page} has no table of remedies")
+        check(not (rest := remedy_table.unfollowed(rows, *scripts)), f"no scenario follows these rows of docs/{page}: {rest}")
 
 
+@follows("volume repair", "cluster forget")
 def server_down(lab, ledger):
     lab.begin(ledger)
     with ledger.traffic():
@@ -93,6 +109,7 @@ def server_down(lab, ledger):
         lab.end(ledger)
 
 
+@follows("volume list", "volume accept", "volume replication")
 def too_few_servers(lab, ledger):
     lab.begin(ledger, servers=2)
     with ledger.traffic():
@@ -114,6 +131,7 @@ def restore_and_return(lab, ledger):
     return given_up
 
 
+@follows("restore -replaceLost", "volume merge -node", "volume merge -yes -node")
 def merged_after_restore(lab, ledger):
     lab.begin(ledger, "000")
     with ledger.traffic():
@@ -122,6 +140,7 @@ def merged_after_restore(lab, ledger):
         lab.end(ledger)
 
 
+@follows("volume delete -yes -node")
 def discarded_after_restore(lab, ledger):
     lab.begin(ledger, "000")
     with ledger.traffic():
@@ -132,6 +151,7 @@ def discarded_after_restore(lab, ledger):
     check(len(found.lost | found.stale | found.revived) <= count, f"the remedy counted {count} files, and these differ: {found}")
 
 
+@follows("volume forget")
 def given_up(lab, ledger):
     lab.begin(ledger, "000")
     with ledger.traffic():
@@ -187,6 +207,7 @@ def reveal_copy(lab):
     lab.first.signal(signal.SIGHUP)
 
 
+@follows("volume accept -node")
 def old_disk(lab, ledger):
     lab.begin(ledger, "000")
     save_copy(lab)
@@ -200,6 +221,7 @@ def old_disk(lab, ledger):
         lab.end(ledger, given_up)
 
 
+@follows("volume delete -node")
 def stale_replica(lab, ledger):
     lab.begin(ledger, "000")
     save_copy(lab)
@@ -233,6 +255,7 @@ def spared_file(ledger):
     return data
 
 
+@follows("volume verify", "restore -damaged")
 def damaged_file(lab, ledger):
     lab.begin(ledger, "000", servers=1)
     data = spared_file(ledger)
@@ -245,6 +268,7 @@ def damaged_file(lab, ledger):
         lab.end(ledger)
 
 
+@follows("volume mark -writable", "restore -damaged -lost")
 def lost_part(lab, ledger):
     """The end of the data file is cut off, within a file that the backup has."""
     lab.begin(ledger, "000", servers=1)
@@ -255,14 +279,20 @@ def lost_part(lab, ledger):
         with lab.stopped(lab.third), open(lab.third.directory / "pics_1.dat", "r+b") as file:
             file.truncate(file.read().index(data) + 100)
         given_up = changed()
-        remedy = lab.follow("volume mark -writable", "restore -damaged -lost", says="old files of 1 volume may return")
+        remedy = lab.follow("volume mark -writable", says="old files of 1 volume may return")
         check(printed_commands(remedy)[0].startswith("weed volume verify"), f"the first command accepts the loss: {remedy}")
+        restore = lab.command(remedy, "restore -damaged -lost")
+        output = follow(lab, restore, {"<backup>": "backup"}, code=None)
         # The backup lacks the files that were uploaded after it, so they are deleted as the remedy says.
-        for fid in ledger.compare().unreadable & given_up:
+        later = ledger.compare().unreadable & given_up
+        check(not later or "not in the backup" in output, f"the restore does not name {later}: {output}")
+        for fid in later:
             ledger.change(fid, None)
+        follow(lab, restore, {"<backup>": "backup"})
         lab.end(ledger, given_up)
 
 
+@follows("volume merge", "volume merge -yes")
 def different_replicas(lab, ledger):
     lab.begin(ledger, servers=2)
     ledger.expect(fid := "1,7fff637037d6", {"deleted"})
@@ -295,6 +325,135 @@ def unopenable_replica(lab, ledger):
         lab.end(ledger)
 
 
+@follows("volume replication")
+def misplaced_replicas(lab, ledger):
+    """A server returns in the rack of the other replica, and no other rack is left."""
+    lab.start(0)
+    lab.join(lab.new_server("-rack=one"), moved := lab.new_server("-rack=two"))
+    ledger.query += "&replication=010"
+    ledger.upload(30)
+    with ledger.traffic():
+        with lab.stopped(moved):
+            moved.words.append("-rack=one")
+        ledger.query = "collection=pics&replication=001"
+        lab.follow("volume replication", says="go on with the servers that are there")
+        lab.end(ledger)
+    check(len(lab.members(1)) == 2, "a replica was deleted")
+
+
+@follows("volume replication")
+def surplus_replica(lab, ledger):
+    """A new leader without a catalog takes a copied data file for one more replica."""
+    lab.start(3, flags=["-holdUpgrade"])
+    lab.grow("pics", "-count=1", "-replication=001")
+    ledger.fill(1, 30)
+    ledger.query += "&replication=001"
+    source, _ = members = lab.members(1)
+    (spare,) = set(lab.servers) - set(members)
+    with lab.stopped(*lab.masters, *lab.servers):
+        for name in "pics_1.dat", "pics_1.vif":
+            shutil.copy(source.directory / name, spare.directory)
+    lab.remedy("volume replication")
+    with ledger.traffic():
+        ledger.await_changes(20)
+        # The command refuses if a file changes during its comparison.
+        lab.wait("the removal", lambda: lab.follow("volume replication", says="deletes 1 replica once"))
+        lab.end(ledger)
+    check(len(lab.members(1)) == 2, "the surplus is still there")
+
+
+@follows("volume")
+def stopped_server(lab, ledger):
+    lab.begin(ledger, "000", servers=1)
+    with ledger.traffic():
+        lab.stop(old := lab.third)
+        words = shlex.split(pasted(lab.command(lab.remedy("volume"), "volume"), {"<directory>": old.directory}))[1:]
+        place = [f"-ip={LOOPBACK}", f"-ip.bind={LOOPBACK}", f"-port={old.port}"]
+        lab.nodes.append(Node([lab.weed, *words, *place], old.directory, old.port))
+        lab.join(lab.nodes[-1])
+        lab.end(ledger)
+
+
+@follows("backup", "backup forget")
+def failing_backup(lab, ledger):
+    lab.begin(ledger, "000", servers=1)
+    with ledger.traffic():
+        lab.back_up()
+        for wanted in "backup", "backup forget":
+            with lab.stopped(lab.third):
+                for _ in range(2):
+                    lab.run("backup -dir=backup", code=1)
+            lab.wait("the volumes", lambda: not ledger.compare())
+            follow(lab, lab.command(lab.remedy(wanted), wanted))
+            lab.end(ledger)
+    lab.offline("backup", "verify", "-dir=backup", "-generation=1")
+
+
+@follows("raft reset")
+def other_cluster(lab, ledger):
+    """A master of another cluster is reset, and joins the one that has the files."""
+    lab.begin(ledger, "000", servers=1)
+    other = Cluster(lab.weed, lab.base / "other", lab.timeout)
+    lab.cleanups.callback(other.close)
+    other.start(1)
+    other.grow("unwanted", "-count=1")
+    (own,), (foreign,) = lab.masters, other.masters
+    with ledger.traffic():
+        with lab.stopped(own):
+            own.words.append(f"-peers={foreign.address}")
+        remedy = lab.remedy("raft reset")
+        follow(lab, printed_commands(remedy)[0])
+        other.close()
+        follow(lab, lab.command(remedy, "raft reset"), {"<its directory>": foreign.directory})
+        foreign.start([*foreign.words, f"-peers={own.address}"])
+        lab.wait("two masters", lambda: lab.run("status", code=None, says="2 of 2 up\nVolume"))
+        ledger.await_changes(20)
+    ledger.check()
+
+
+@follows("raft recover")
+def lost_quorum(lab, ledger):
+    ledger.query += "&replication=001"
+    lab.set_up(ledger, masters=3)
+    survivor, *others = lab.masters
+    with ledger.traffic():
+        ledger.await_changes(20)
+        for master in others:
+            master.kill()
+        status = " ".join(lab.wait("the advice", lambda: lab.run("status", code=1, says="no quorum")).split())
+        manual = follow(lab, re.search(r"weed [a-z ]*", status)[0])
+        survivor.kill()
+        node = re.search(r"node\W+(\w{16})", lab.offline("raft", "status", f"-mdir={survivor.directory}"))[1]
+        example = re.search(r"weed raft recover -mdir=\S+ -keep=\S+", manual)[0]
+        follow(lab, re.sub(r"-mdir=.*", f"-mdir={survivor.directory} -keep={node}", example))
+        survivor.start()
+        lab.end(ledger)
+
+
+@follows("curl")
+def jumped_clock(lab, ledger):
+    """The confirmation deletes the files that its sentence counts, and no others."""
+    site = ledger.cluster = Site(lab.weed, lab.base / "site", lab.timeout)
+    lab.cleanups.callback(site.close)
+    site.shift_clocks(0)
+    site.start(1)
+    expiring = Ledger(site, ledger.random, "collection=short&ttl=30d&writableVolumeCount=1")
+    expiring.upload(5)
+    ledger.upload(20)
+    with ledger.traffic():
+        os.symlink(str(40 * 86400), site.base / "next")
+        os.replace(site.base / "next", site.base / "shift")
+        status = " ".join(site.wait("the jump", lambda: site.run("status", code=1, says="A clock has jumped")).split())
+        check("up to 5 files in 1 volume" in status, f"the files are not counted: {status}")
+        check(any(site.servers[0].directory.glob("short_*.dat")), "the volume was deleted without a confirmation")
+        follow_in_shell(site, re.search(r"`(curl [^`]*)`", status)[1])
+        site.wait("the expiry", lambda: not any(site.servers[0].directory.glob("short_*.dat")))
+        site.settle(0)
+        ledger.await_changes(20)
+    ledger.check()
+
+
+@follows("raft remove")
 def dead_master(lab, ledger):
     ledger.query += "&replication=001"
     lab.set_up(ledger, masters=3)
@@ -304,6 +463,7 @@ def dead_master(lab, ledger):
         lab.end(ledger)
 
 
+@follows("collection set")
 def reached_quota(lab, ledger):
     lab.begin(ledger)
     with ledger.traffic():
@@ -313,6 +473,7 @@ def reached_quota(lab, ledger):
         lab.end(ledger)
 
 
+@follows("volume mark -writable")
 def read_only_mark(lab, ledger):
     lab.begin(ledger)
     with ledger.traffic():
@@ -322,6 +483,7 @@ def read_only_mark(lab, ledger):
     lab.wait("the end of the note", lambda: "read-only" not in lab.run("status"))
 
 
+@follows("drain -stop")
 def blocked_drain(lab, ledger):
     lab.begin(ledger, servers=2)
     with ledger.traffic():
@@ -351,6 +513,7 @@ def missing_shard(lab, ledger):
         lab.end(ledger, shards=6)
 
 
+@follows("volume decode -force")
 def lost_shards(lab, ledger):
     """The backup has every file of the shards, so nothing is lost, and the later overwrites and deletes stay."""
     encode(lab, ledger)
@@ -362,6 +525,19 @@ def lost_shards(lab, ledger):
         lab.end(ledger)
 
 
+def refused_rebuild(lab, ledger):
+    """Status shows why the leader cannot rebuild the shards, but not the forced decode that the refusal of a command names."""
+    lab.start(3)
+    ledger.fill(*lab.grow("pics", "-count=1"), 30)
+    lab.run("volume encode -force -shards=4+2", 1)
+    lab.settle(6)
+    lose_shards(lab, 3)
+    lab.wait("the reason", lambda: lab.run("status", code=1, says="and it needs 4"))
+    lab.remedy("volume decode -force")
+    lab.run("volume decode", 1, code=1, says="weed volume decode -force 1")
+
+
+@follows("volume delete -yes -unlistedShards")
 def lost_thin_replicas(lab, ledger):
     encode(lab, ledger)
     start = len(ledger.acknowledged)
@@ -402,4 +578,6 @@ if __name__ == "__main__":
         table, server_down, too_few_servers, merged_after_restore, discarded_after_restore, given_up, forgotten_on_primary,
         many_lost_volumes, old_disk,
         stale_replica, deleted_volume, damaged_file, lost_part, different_replicas, restarted_replica, unopenable_replica, dead_master,
-        reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, lost_thin_replicas, raised_rule, vacuum_under_deletes], Operator, Ledger)
+        misplaced_replicas, surplus_replica, stopped_server, failing_backup, other_cluster, lost_quorum, jumped_clock,
+        reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, refused_rebuild, lost_thin_replicas,
+        raised_rule, vacuum_under_deletes], Operator, Ledger)

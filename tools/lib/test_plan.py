@@ -171,7 +171,8 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", BUILT, {
             "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
             "rules": "Tests/System/rules.py --only secure,backup,unplaced",
-            "backup-advice": "Tests/System/backup_advice.py",
+            "backup-advice": "Tests/System/backup_advice.py --only lost_volume,unreadable,rolled_back,vacuumed,changed_file,stale_replica,"
+                             "forgotten,refilled,damaged_backup,reused_id",
             "backup-reports": "Tests/System/backup_reports.py --only failing,limits,secure",
             "browsers": "Tests/System/browsers.py --only tokens,proxies,unlisted,outages",
             "chunks": "Tests/System/chunks.py --only damaged,away,flags,listing,unused",
@@ -218,7 +219,7 @@ def system() -> list[Step]:
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
                "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
-               "mirror_remedies", "whole_copies"]
+               "mirror_remedies", "storage_remedies", "whole_copies"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

@@ -13,10 +13,12 @@ import dataclasses
 import random
 import re
 import shlex
+import subprocess
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
+import remedy_table
 from cells import check
 from checked_files import DELETED, Files, LookupFailure, digest, in_parallel
 from harness import multipart
@@ -190,9 +192,22 @@ def printed_commands(output: str) -> list[str]:
     return [" ".join(command.split()) for command in re.findall(r"`(weed\s[^`]*)`", output)]
 
 
-def follow(cluster: Cluster, command: str, values: Mapping[str, object] | None = None, code: int | None = 0, says: str = "") -> str:
-    """Runs a printed command without a terminal, and adds nothing to it. `values` replaces its `<blanks>`."""
+def pasted(command: str, values: Mapping[str, object] | None = None) -> str:
+    """Notes that a printed command is followed, and returns it with `values` in place of its `<blanks>`."""
+    remedy_table.followed.add(remedy_table.form(command.removeprefix("weed ")))
     for blank, value in (values or {}).items():
         command = command.replace(blank, str(value))
     check(not re.search(r"<[^>]*>", command), f"`{command}` has a blank that the operator cannot fill in")
-    return cluster.offline(*shlex.split(command)[1:], code=code, says=says)
+    return command
+
+
+def follow(cluster: Cluster, command: str, values: Mapping[str, object] | None = None, code: int | None = 0, says: str = "") -> str:
+    """Runs a printed command without a terminal, and adds nothing to it."""
+    return cluster.offline(*shlex.split(pasted(command, values))[1:], code=code, says=says)
+
+
+def follow_in_shell(cluster: Cluster, command: str) -> None:
+    """Runs a printed command that has a redirection or a pattern, or is no command of weed."""
+    script = f'weed() {{ "$0" "$@"; }}; export no_proxy="*"; {pasted(command)}'
+    done = subprocess.run(["bash", "-c", script, cluster.weed], cwd=cluster.base, capture_output=True, text=True, check=False)
+    check(done.returncode == 0, f"`{command}` has failed: {done.stdout}{done.stderr}")
