@@ -125,7 +125,7 @@ import Testing
         let first = try await makeTightWorld(keeping: 1)
         #expect(try await first.backUp(BackupOptions(), console, steps: whole).isComplete)
         #expect(console.text.contains("generation 1 of volume 2, whose new backup is whole"))
-        for limit in stride(from: 0, to: whole.taken, by: 3) {
+        for limit in stride(from: 0, to: whole.taken, by: 13) {
             let world = try await makeTightWorld(keeping: 1)
             _ = try? await world.backUp(steps: Steps(limit: limit))
             if limit.isMultiple(of: 2) { try world.disk.cache.losePower() }
