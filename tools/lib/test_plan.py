@@ -33,7 +33,7 @@ SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 # These take minutes without optimization, so they run in the system suite.
 YEARS_PLANT_TESTS = "YearsSimulationTests/plantedBugsAreCaught"
-SEAWEEDFS_TESTS = r"\.(GoMaster|GoPeers|GoVolumeServer)Tests/"
+SEAWEEDFS_TESTS = r"\.SeaweedFS(Master|Peers|VolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 # The name of the step, and of the suite, that `--filter` makes.
 FILTER = "filter"

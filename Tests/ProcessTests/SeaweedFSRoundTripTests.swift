@@ -3,7 +3,7 @@ import Testing
 
 extension BlackBox {
     /// Volumes written by us, served by SeaweedFS, and back.
-    @Suite(.requires(.seaweedFS)) struct GoRoundTrip {
+    @Suite(.requires(.seaweedFS)) struct SeaweedFSRoundTrip {
         @Test func oursIsServedByTheOriginalAndBack() async throws {
             let weed = try SeaweedFSBinary.path
             let seed = Seed("round trip")
@@ -82,10 +82,10 @@ struct RoundTrip {
         }
     }
 
-    /// Copies the volumes, without anything only we understand, and lets the original serve them.
+    /// Copies the volumes, without anything only we understand, and lets SeaweedFS serve them.
     ///
-    /// - Parameter withIndex: Writes the original's index first; else it has to make its own.
-    /// - Returns: The directory the original left.
+    /// - Parameter withIndex: Writes SeaweedFS's index first; else it has to make its own.
+    /// - Returns: The directory SeaweedFS left.
     @discardableResult
     private mutating func serveElsewhere(
         _ here: [ServedFile], withIndex: Bool, _ moment: String
@@ -97,10 +97,10 @@ struct RoundTrip {
         }
         if withIndex { try exportIndexes(to: target) }
         let server = try start(.seaweedFSBinary(weed), target.path)
-        compare(here, try responses(here.map(\.fid), server), "the original, \(moment)")
+        compare(here, try responses(here.map(\.fid), server), "SeaweedFS, \(moment)")
         let log = server.log
         for line in log.split(separator: "\n") where line.contains("marking readonly") {
-            faults.append("the original, \(moment): \(line)")
+            faults.append("SeaweedFS, \(moment): \(line)")
         }
         server.kill()
         return target
@@ -127,7 +127,7 @@ struct RoundTrip {
         }
     }
 
-    /// The original changes the volumes; ours must notice that its own index is out of date.
+    /// SeaweedFS changes the volumes; ours must notice that its own index is out of date.
     private mutating func comeBack(
         _ fids: [String], _ untouched: Set<String>, _ theirs: TemporaryDirectory
     ) throws {
@@ -148,9 +148,9 @@ struct RoundTrip {
             if wanted { try Files.copy(theirs.file(name), to: ours.file(name)) }
         }
         server = try start(.ours, ours.path)
-        compare(there, try responses(fids, server), "back here, changed by the original")
+        compare(there, try responses(fids, server), "back here, changed by SeaweedFS")
 
-        // changed here again, then the original on the very directory: a stop leaves it all it needs
+        // changed here again, then SeaweedFS on the very directory: a stop leaves it all it needs
         let own = HTTPClient(port: server.volumePort)
         for (number, fid) in fids.enumerated() where !untouched.contains(fid) {
             if number % 5 == 2 {
@@ -162,7 +162,7 @@ struct RoundTrip {
         let here = try responses(fids, server)
         stop(server, "at the end")
         server = try start(.seaweedFSBinary(weed), ours.path)
-        compare(here, try responses(fids, server), "the original, on our directory")
+        compare(here, try responses(fids, server), "SeaweedFS, on our directory")
         server.kill()
     }
 }

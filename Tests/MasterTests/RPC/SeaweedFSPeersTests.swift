@@ -9,8 +9,8 @@ import Testing
 @testable import MasterAPI
 
 /// Volume servers and tools of SeaweedFS with this master.
-@Suite(.requires(.seaweedFS), .serialized) struct GoPeersTests {
-    /// A running program of the original.
+@Suite(.requires(.seaweedFS), .serialized) struct SeaweedFSPeersTests {
+    /// A running program of SeaweedFS.
     private struct Program: Sendable {
         let process: ChildProcess
         let log: String
@@ -43,7 +43,7 @@ import Testing
                 ], log: directory.file("volume-\(port).log"))
         }
 
-        /// Runs a tool of the original to its end.
+        /// Runs a tool of SeaweedFS to its end.
         func run(_ arguments: [String]) async throws -> (
             status: TestSupport.ExitStatus?, text: String
         ) {
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    /// Runs `body` with a master whose ports are 10000 apart, as the original expects.
+    /// Runs `body` with a master whose ports are 10000 apart, as SeaweedFS expects.
     private func withCluster(_ body: (Cluster) async throws -> Void) async throws {
         let weed = try SeaweedFSBinary.path
         let directory = try TemporaryDirectory("go-peers")

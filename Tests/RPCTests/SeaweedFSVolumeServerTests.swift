@@ -8,7 +8,8 @@ import ReplicaControl
 import WireMessages
 
 /// A volume server and a master of SeaweedFS, called by us.
-@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(3))) struct GoVolumeServerTests {
+@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(3)))
+struct SeaweedFSVolumeServerTests {
     @Test("Our calls do to its volumes what they say")
     func calls() async throws {
         let program = try SeaweedFSBinary.path

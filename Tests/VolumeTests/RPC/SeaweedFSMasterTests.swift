@@ -14,9 +14,9 @@ import ReplicaControl
 @testable import VolumeAPI
 
 /// Our volume server under a master of SeaweedFS, over gRPC alone.
-@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(5))) struct GoMasterTests {
+@Suite(.requires(.seaweedFS), .serialized, .timeLimit(.minutes(5))) struct SeaweedFSMasterTests {
     /// A master of SeaweedFS, as a process.
-    final class GoMaster: Sendable {
+    final class SeaweedFSMaster: Sendable {
         let port: Int
         private let program: String
         private let directory: TemporaryDirectory
@@ -78,7 +78,7 @@ import ReplicaControl
         let (masterPort, volumePort) = try FreePorts.pair()
         let masterDirectory = try TemporaryDirectory("go-master")
         let volumeDirectory = try TemporaryDirectory("volume")
-        let go = try GoMaster(program, port: masterPort, directory: masterDirectory)
+        let go = try SeaweedFSMaster(program, port: masterPort, directory: masterDirectory)
         defer { go.kill() }
         var logger = Logger(label: "test")
         logger.logLevel = .critical
@@ -108,7 +108,7 @@ import ReplicaControl
     }
 
     private func assign(
-        _ go: GoMaster, _ query: String = ""
+        _ go: SeaweedFSMaster, _ query: String = ""
     ) async throws -> (fid: String, url: String) {
         struct Response: Decodable {
             var fid: String
@@ -122,7 +122,7 @@ import ReplicaControl
     }
 
     private func files(
-        _ go: GoMaster, _ service: VolumeService, _ master: RemoteMaster
+        _ go: SeaweedFSMaster, _ service: VolumeService, _ master: RemoteMaster
     ) async throws {
         let (fid, url) = try await assign(go)
         #expect(url == service.url)
@@ -151,7 +151,7 @@ import ReplicaControl
         #expect(volume.info.size == 8 && volume.info.compactRevision == 1)
     }
 
-    private func collections(_ go: GoMaster, _ service: VolumeService) async throws {
+    private func collections(_ go: SeaweedFSMaster, _ service: VolumeService) async throws {
         _ = try await assign(go, "?collection=pics&ttl=5d")
         await until { service.store.volumes.count { $0.collection == "pics" } == 7 }
         let held = service.store.volumes.filter { $0.collection == "pics" }
@@ -163,14 +163,14 @@ import ReplicaControl
     }
 
     private func marks(
-        _ go: GoMaster, _ service: VolumeService, _ channels: PeerChannels
+        _ go: SeaweedFSMaster, _ service: VolumeService, _ channels: PeerChannels
     ) async throws {
         let status = try await go.get("/dir/status").text
-        #expect(GoMasterTests.hasWritable(status))
+        #expect(SeaweedFSMasterTests.hasWritable(status))
         for volume in service.store.volumes { volume.setReadOnly("test") }
-        _ = try await go.wait("/dir/status") { !GoMasterTests.hasWritable($0.text) }
+        _ = try await go.wait("/dir/status") { !SeaweedFSMasterTests.hasWritable($0.text) }
         for volume in service.store.volumes { volume.setReadOnly(nil) }
-        _ = try await go.wait("/dir/status") { GoMasterTests.hasWritable($0.text) }
+        _ = try await go.wait("/dir/status") { SeaweedFSMasterTests.hasWritable($0.text) }
     }
 
     private static func hasWritable(_ status: String) -> Bool {
@@ -178,12 +178,12 @@ import ReplicaControl
     }
 
     private func restart(
-        _ first: GoMaster, _ program: String, _ directory: TemporaryDirectory,
+        _ first: SeaweedFSMaster, _ program: String, _ directory: TemporaryDirectory,
         _ service: VolumeService, _ master: RemoteMaster
     ) async throws {
         first.kill()
         await until { master.heartbeat.membership == nil }
-        let go = try GoMaster(program, port: first.port, directory: directory)
+        let go = try SeaweedFSMaster(program, port: first.port, directory: directory)
         defer { go.kill() }
         _ = try await go.wait("/dir/status") { $0.text.contains(service.url) }
         let (fid, url) = try await assign(go)

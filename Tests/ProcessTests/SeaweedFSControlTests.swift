@@ -2,9 +2,9 @@ import TestSupport
 import Testing
 
 extension BlackBox {
-    /// Proof that the golden comparison itself is right: the original must agree with its records.
-    @Suite(.requires(.seaweedFS)) struct GoControl {
-        /// Directories that make the original exit, or that its build cannot load.
+    /// Proof that the golden comparison itself is right: SeaweedFS must agree with its records.
+    @Suite(.requires(.seaweedFS)) struct SeaweedFSControl {
+        /// Directories that make SeaweedFS exit, or that its build cannot load.
         static let unusable: Set<String> = [
             "26-startup/b-unknown-version", "26-startup/c-other-offset-width",
             "23-four-byte-index/deletes-overwrites", "23-four-byte-index/zero-length",
@@ -29,7 +29,7 @@ extension BlackBox {
                 let server = try ServerProcess(configuration)
                 let client = HTTPClient(port: server.volumePort)
                 for setup in group.cases {
-                    try check.check(setup, client, "in the original")
+                    try check.check(setup, client, "in SeaweedFS")
                 }
                 server.kill()
             }
