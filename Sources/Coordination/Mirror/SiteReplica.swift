@@ -10,8 +10,10 @@ struct SiteReplica: QueryableReplica {
 
     var name: String { "\(server)" }
 
+    /// The replica's digest, which is empty until it has fingerprints.
     var digest: ReplicaDigest { entry.digest ?? ReplicaDigest() }
 
+    /// The average size of a record, for sizing batches.
     var bytesPerFile: UInt64 { entry.end.offset / max(1, digest.files) }
 
     func read(_ query: PeerRead.Query) async throws(StepError) -> PeerReadReply {
@@ -23,7 +25,9 @@ struct SiteReplica: QueryableReplica {
         return reply
     }
 
-    /// Passes the keys that differ on `other` to `body`, in batches; without `other`, it passes all.
+    /// Passes the keys in which this replica and `other` differ to `body`, in batches.
+    ///
+    /// Without `other`, it passes all of this replica's keys.
     func forEachDifference(
         from other: SiteReplica?, _ body: ([ReplicaDiff.Row]) async throws(StepError) -> Void
     ) async throws(StepError) {
@@ -37,6 +41,7 @@ struct SiteReplica: QueryableReplica {
 /// The states of some keys on one replica, with its times converted to the mirror's clock.
 struct KeyStates: Sendable {
     private var states: [NeedleKey: PeerReadReply.Key] = [:]
+    /// The replica's wall clock when it answered, in Unix nanoseconds.
     private var clock: UInt64 = 0
     private var receivedAt = Duration.zero
     /// The replica's content has not been rolled back since this time.
@@ -72,7 +77,8 @@ struct KeyStates: Sendable {
         state.hasExpired(at: clock / 1_000_000_000)
     }
 
-    /// Returns when a record was appended; a time in the future shows a wrong clock, and says nothing.
+    /// Returns when a record was appended, or `nil` if its time is missing, or in the future
+    /// because a clock was wrong.
     func time(of state: PeerReadReply.Key) -> Duration? {
         guard state.appendTime > 0, state.appendTime <= clock + 1_000_000_000 else { return nil }
         return receivedAt - .nanoseconds(clock - min(clock, state.appendTime))

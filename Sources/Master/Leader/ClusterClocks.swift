@@ -5,6 +5,8 @@ package import Platform
 import ReplicaControl
 
 /// How the clocks of the other masters and of the volume servers compare with the leader's.
+///
+/// A clock's *lead* is how far it is ahead of the leader's clock, and is 0 if the two agree.
 package struct ClusterClocks {
     private let servers: [(url: String, clock: ClockStatus)]
     private let topology: Topology?
@@ -23,6 +25,7 @@ package struct ClusterClocks {
         }
     }
 
+    /// The masters and volume servers whose clocks differ from the leader's.
     private var unequal: [(name: String, lead: Int64)] {
         let all =
             followers.map { (name: "master \($0.url)", lead: $0.lead) }

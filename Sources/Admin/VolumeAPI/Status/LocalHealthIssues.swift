@@ -132,7 +132,7 @@ struct LocalHealthIssues {
         guard !damaged.isEmpty else { return nil }
         // Suggest deleting a replica only for replicated volumes.
         let ids = Set(damaged.map(\.key.volume)).sorted()
-        let copied = ids.filter { service.store.volume($0)?.info.replication.copies ?? 1 > 1 }
+        let copied = ids.filter { (service.store.volume($0)?.info.replication.copies ?? 1) > 1 }
         let node = service.url.shellWord
         var remedy =
             "Check the disk. To find other damaged files, run `weed volume verify -node=\(node)"

@@ -30,6 +30,7 @@ struct Pruner {
         }
     }
 
+    /// Returns how many generations of a volume are kept.
     func keeps(_ name: VolumeName) -> Int { retention[name] }
 
     mutating func keep(_ number: Int, of scope: VolumeScope, with ids: some Sequence<VolumeID>) {
@@ -52,7 +53,8 @@ struct Pruner {
         let removed =
             try exclusively { try history.prune(keeping: keeps, upTo: number, sparing: spared) }
             ?? []
-        guard removed.count > 1 || !removed.isEmpty && keeps < earlier[name] else { return }
+        // Removing one generation per run is normal, and is not reported.
+        guard removed.count > 1 || (!removed.isEmpty && keeps < earlier[name]) else { return }
         let change = keeps < earlier[name] ? " instead of \(earlier[name])" : ""
         directory.console.notice(
             "volume \(name.id) keeps \(Quantity.count(keeps, "generation"))\(change): removed "
@@ -69,7 +71,8 @@ struct Pruner {
                     sparing: lastComplete(of: name))
                 return copy?.last.map { (name, $0) }
             }
-            // Only the oldest are queued, because a volume's second copy may precede another's first.
+            // Only the volumes with the oldest copies are queued, because one volume's second copy
+            // may be older than another's first.
             let oldest = ages.map(\.last).min()
             spare = ages.filter { $0.last == oldest }.map(\.name)
         }
@@ -128,6 +131,8 @@ struct Pruner {
         }
     }
 
+    /// Runs `body` unless a restore or a verification is reading the directory, in which case it
+    /// returns `nil`.
     private mutating func exclusively<Value>(_ body: () throws -> Value) throws -> Value? {
         let value = try directory.unlessBeingRead(body)
         if value == nil, !wasBlocked {

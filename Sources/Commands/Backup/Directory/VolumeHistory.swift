@@ -226,6 +226,6 @@ struct VolumeHistory: Sendable {
 
     /// Returns whether the data file exists and is long enough to hold `content`.
     func hasAll(of content: VolumeBackup.Content) -> Bool {
-        (try? disk.open(path(of: content.file), .read).length()) ?? 0 >= content.length
+        ((try? disk.open(path(of: content.file), .read).length()) ?? 0) >= content.length
     }
 }

@@ -201,7 +201,7 @@ struct FileRestorer: Sendable {
         guard let newest = times.max() else {
             return statuses.contains { $0.file == .missing } ? .missing : .unreadable
         }
-        return newest > 0 && newest < needle.lastModified ?? 0 ? .older : .changed
+        return newest > 0 && newest < (needle.lastModified ?? 0) ? .older : .changed
     }
 
     /// Returns the replicas whose file differs from `needle`; each server verifies the file's data.

@@ -98,7 +98,8 @@ struct RefillCommand: Previewable {
     func run() throws {
         let other = try peer.site(of: admin.masters)
         let plan = try plan(other)
-        // A server that is only restarting looks like a lost one.
+        // A run over all volumes asks first, because a server that is only restarting looks like a
+        // lost one.
         let isUnnamed = try volumes.ids().isEmpty
         let isUnfinished = plan.isPrimary && plan.status.lag == nil
         if case let all = groups(plan, other), !all.isEmpty, isUnnamed || isUnfinished {

@@ -22,7 +22,7 @@ package struct Refill {
         package var isPrimary: Bool { status.state.role == .primary }
     }
 
-    /// Finds the volumes to which a dry run would copy files.
+    /// An output that only collects the volumes to which a dry run would copy files.
     private final class Survey: ResolutionOutput {
         let volumes = Mutex<Set<VolumeID>>([])
         let uncertain = Mutex<[VolumeID: Set<NeedleKey>]>([:])
@@ -49,14 +49,14 @@ package struct Refill {
         self.environment = environment
     }
 
-    /// Plans for the given volumes, or without any, for all.
+    /// Plans the refill of the `named` volumes, or of all if none is named.
     package func plan(for named: [VolumeID]) async throws(StepError) -> Plan {
         let sites = try await environment.retrying(for: SiteRoles.patience) {
             () throws(StepError) in try await refresh()
         }
         try Resolver.requireAssigned(named, by: sites)
         var plan = Plan(status: sites[0].status)
-        // The site that has lost its masters too knows no lag, so the other one's counts.
+        // A primary that has also lost its masters knows no lag, so the standby's figure counts.
         if plan.status.state.role == .primary { plan.status.lag = sites[1].status.lag }
         let all = own.volumes.union(other.volumes).sorted()
         var present: [VolumeID] = []
@@ -78,7 +78,8 @@ package struct Refill {
             case .open: if plan.isPrimary { present.append(id) }
             }
         }
-        // An interrupted run leaves a volume that is present, and lacks files all the same.
+        // An interrupted run leaves a volume that is present but lacks files, so those are compared
+        // too.
         if !present.isEmpty {
             let survey = Survey()
             plan.failures += try await resolve(present, isDryRun: true, survey)
@@ -93,6 +94,7 @@ package struct Refill {
         return plan
     }
 
+    /// Brings both views up to date, and returns the overviews of the site and of its partner.
     private func refresh() async throws(StepError) -> [SiteOverview] {
         let sites = [try await own.describe().overview, try await other.describe().overview]
         if case .unrelated(let reason) = Pairing(sites, names: [own.site.name, other.site.name]) {
@@ -105,6 +107,8 @@ package struct Refill {
         return sites
     }
 
+    /// Enters a volume that the site lacks into the plan, according to what the other site has of
+    /// it.
     private func add(_ id: VolumeID, isLost: Bool, to plan: inout Plan) {
         switch other.holding(of: id, ignoringCopies: true) {
         case .unavailable(_, let reason):
@@ -125,9 +129,10 @@ package struct Refill {
         if isLost { plan.lost.append(id) }
     }
 
-    /// Forgets the lost volumes, copies them back if the site is the primary, and returns what is left of the plan.
+    /// Carries out a plan, and returns it without the volumes that have failed.
     ///
-    /// The mirror process copies the volumes of a standby.
+    /// The lost volumes are forgotten, and a primary gets their files back. A standby gets them
+    /// from the mirror process.
     package func run(_ plan: Plan, output: any ResolutionOutput) async throws(StepError) -> Plan {
         var result = plan
         for id in plan.lost {
@@ -158,6 +163,7 @@ package struct Refill {
         return try await resolver.run().failures
     }
 
+    /// Removes a lost volume from the site's catalog.
     private func forget(_ id: VolumeID, in state: SiteState) async throws(StepError) {
         var isRepeated = false
         try await environment.retrying(for: SiteRoles.patience) { () throws(StepError) in

@@ -2,14 +2,20 @@ package import Model
 package import ReplicaControl
 import Replication
 
-/// Settles what only a standby or an old primary has, so that it can follow the primary again.
+/// Resolves the changes that only a standby or an old primary has, so that it can follow the
+/// primary again.
+///
+/// "The site" is that standby or fenced old primary. ``VolumeResolver`` decides for each file.
 package struct Resolver {
     /// What becomes of the changes that only the site has.
     package enum Choice: Sendable {
-        /// Its uploads go to the primary, where nothing is deleted and no deleted volume returns.
+        /// The site's uploads go to the primary, where no file is deleted and no deleted volume
+        /// returns.
         case keepUploads
-        /// Its deletes go to the primary too, as do a standby's copies of deleted volumes.
+        /// The site's deletes go to the primary too, and so do a standby's copies of deleted
+        /// volumes.
         case keep
+        /// The site's changes are given up.
         case discard
     }
 
@@ -18,7 +24,7 @@ package struct Resolver {
         /// The volumes to resolve; all, if there are none.
         package var volumes: [VolumeID] = []
         package var isDryRun = false
-        /// Whether to say first if the volumes that the primary lacks may not fit there.
+        /// Whether to warn beforehand if the volumes that the primary lacks may not fit there.
         var warnsOfRoom = true
         /// Whether a standby's file stays disputed if a vacuum may have dropped the primary's delete of it.
         var sparesVacuumed = false
@@ -44,12 +50,15 @@ package struct Resolver {
         package var staysFenced = false
     }
 
+    /// The site at index 0, and the primary at index 1.
     private let views: [SiteView]
     private let options: Options
     private let output: any ResolutionOutput
     private let environment: any MirrorEnvironment
     private let throttle: Throttle
+    /// The latest overviews, in the order of `views`.
     private var sites: [TimedOverview] = []
+    /// The volumes that this run has created on the primary.
     private var created: Set<VolumeID> = []
     private var summary = Summary()
     /// The primary's ``SiteNote/largestKey`` from before this run.
@@ -116,6 +125,8 @@ package struct Resolver {
                 summary.failures.append((id, error.description))
             }
         }
+        // A fenced site stays fenced until all its volumes have been kept, so that it loses none of
+        // its changes.
         summary.staysFenced =
             isFenced && options.keeps && !(options.volumes.isEmpty && summary.failures.isEmpty)
         if !options.isDryRun, !summary.staysFenced { try await finish(dropping: summary.dropped) }
@@ -130,7 +141,9 @@ package struct Resolver {
         }
     }
 
-    /// Reads the key, and withdraws it for later runs, because this one gives the primary larger ones.
+    /// Reads the primary's largest key at its promotion, and withdraws it for later runs.
+    ///
+    /// This run gives the primary larger keys, so a later one must not rely on it.
     private mutating func takeKeyAtPromotion() async throws(StepError) {
         keyAtPromotion = sites[1].overview.keyAtPromotion
         guard isFenced, options.keeps, !options.isDryRun, keyAtPromotion != nil else { return }
@@ -144,7 +157,8 @@ package struct Resolver {
         }
     }
 
-    /// Lists the files that the primary took over with a volume, which the site had deleted.
+    /// Lists the files that the primary has had since before its promotion, in a volume that the
+    /// site has deleted.
     ///
     /// The volume itself must stay, because the primary's clients have gone on using it.
     private func listDeletes(in replica: SiteReplica) async throws(StepError) {
@@ -172,9 +186,11 @@ package struct Resolver {
         }
     }
 
+    /// Resolves a volume with retries, and returns whether the site has to drop it.
     private mutating func resolvePatiently(_ id: VolumeID) async throws(StepError) -> Bool {
         var isStale = environment.now - sites[0].askedAt > .seconds(2)
-        // A dead server must not cost the whole wait for each of its volumes.
+        // Retries end after two volumes have failed, so that a dead server does not cost the whole
+        // wait for each.
         return try await environment.retrying(
             for: summary.failures.count < 2 ? SiteRoles.patience : .zero
         ) { () throws(StepError) in
@@ -200,7 +216,7 @@ package struct Resolver {
         }
     }
 
-    /// Reads both sites again; their roles must stay those of the first time.
+    /// Reads both sites again, and throws if their roles have changed since the first time.
     private mutating func refresh() async throws(StepError) {
         let results = await views.inParallel { view throws(StepError) in try await view.describe() }
         let new = [try results[0].get(), try results[1].get()]
@@ -295,6 +311,7 @@ package struct Resolver {
         return primary == nil && isWhole && !(options.keeps && canCopy)
     }
 
+    /// Makes a fenced site the standby, and deletes the volumes that it gives up.
     private func finish(dropping volumes: [VolumeID]) async throws(StepError) {
         var state = sites[0].state
         if isFenced {

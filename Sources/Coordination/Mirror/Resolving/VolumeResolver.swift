@@ -3,6 +3,8 @@ package import ReplicaControl
 import Replication
 
 /// What `weed mirror resolve` does with one key.
+///
+/// "The site" is the standby or fenced site whose differences from the primary are being resolved.
 package enum Resolution: Sendable, CaseIterable {
     /// The site's file goes to the primary.
     case copied
@@ -10,17 +12,19 @@ package enum Resolution: Sendable, CaseIterable {
     case deleted
     /// The primary's state wins, and the site's file is saved.
     case saved
-    /// The site's file is given up.
+    /// The site's file is given up without being saved.
     case discarded
-    /// The site's delete is given up.
+    /// The site's delete is given up, so that the primary's file comes back.
     case revived
-    /// The site's delete would win, but is only listed.
+    /// The site's delete is the later change, but is only listed, because the primary's files must
+    /// stay.
     case unapplied
     /// The site's file is saved, because the primary may have had it, and deleted it.
     case uncertain
 }
 
-/// Receives the files that lose in a resolution, and an account of it; calls do not overlap.
+/// Receives the files that lose in a resolution, and the outcome for each key; calls do not
+/// overlap.
 package protocol ResolutionOutput: Sendable {
     /// Saves a record, or the piece at `offset` of a larger one.
     func save(
@@ -33,8 +37,10 @@ package protocol ResolutionOutput: Sendable {
 
 /// Settles the differences of one volume between a standby or fenced site and the primary.
 struct VolumeResolver {
-    /// When the sites stopped being equal; an unknown time is infinitely long ago.
+    /// What is known about when the sites stopped being equal; an unknown time counts as infinitely
+    /// long ago.
     struct History {
+        /// A time at which all of the site's files came from the primary; see ``Verdict``.
         var trustedAt: Duration?
         /// Later records on a fenced site may not have been copied.
         var ownSince: Duration?
@@ -46,6 +52,7 @@ struct VolumeResolver {
         var keyAtPromotion: NeedleKey?
     }
 
+    /// The replica on the standby or fenced site.
     let own: SiteReplica
     /// The primary's replica, if it has the same volume.
     let primary: SiteReplica?
@@ -55,11 +62,13 @@ struct VolumeResolver {
     let isWhole: Bool
     let history: History
     let isFenced: Bool
+    /// The generation of the primary.
     let generation: UInt64
     let options: Resolver.Options
     let output: any ResolutionOutput
     let throttle: Throttle
 
+    /// Resolves every key that differs, and throws if files were changing or could not be read.
     func run() async throws(StepError) {
         var total = FileCopier.Outcome()
         try await own.forEachDifference(from: primary) { rows throws(StepError) in
@@ -75,6 +84,9 @@ struct VolumeResolver {
         }
     }
 
+    /// Returns what to do with a key, or `nil` if the mirror process can be left to deal with it.
+    ///
+    /// `mine` are the states on the site, and `theirs` those on the primary.
     private func decide(_ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates) -> Resolution? {
         let file = mine.file(key)
         let other = theirs.file(key)
@@ -83,6 +95,8 @@ struct VolumeResolver {
             let canRepair = other?.isDamaged == true && !state.isDamaged
             return canRepair && options.keeps && !isFenced ? .copied : nil
         }
+        // An unknown time counts as being after the limit, and so does any time if the limit is
+        // unknown.
         func isAfter(_ time: Duration?, _ limit: Duration?) -> Bool {
             time.flatMap { time in limit.map { time > $0 } } ?? true
         }
@@ -98,7 +112,8 @@ struct VolumeResolver {
             {
                 return .uncertain
             }
-            // What a primary has in a volume that it was just given comes from its clients.
+            // In a volume that the primary was just given, any record comes from its clients, and
+            // wins.
             wins = isWhole ? theirs[key] == nil : other == nil || other?.cookie == state.cookie
         } else if isWhole || isAfter(mine.time(of: state), history.ownSince) {
             if file != nil, options.keeps, mayBeDeleted(key, on: theirs) {
@@ -108,8 +123,8 @@ struct VolumeResolver {
             wins =
                 !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
         } else {
-            // The file was copied long ago, so the primary has either changed it or lost it.
-            // A version from before the promotion is no such change, however close the two times are.
+            // The file was copied long ago, so the primary has either changed it or lost it. A version
+            // from before the promotion is no change by its clients, however close the two times are.
             let isRolledBack =
                 file != nil
                 && theirs[key].map { !isAfter(theirs.time(of: $0), history.primarySince) } == true
@@ -122,15 +137,18 @@ struct VolumeResolver {
         return options.choice == .keep ? .deleted : .unapplied
     }
 
-    /// Returns whether a file may have reached the primary, whose delete of it has left no tombstone.
+    /// Returns whether the primary may have had a file, deleted it, and dropped the tombstone in a
+    /// vacuum.
     private func mayBeDeleted(_ key: NeedleKey, on theirs: KeyStates) -> Bool {
         guard !isWhole, theirs[key] == nil, let rewrittenAt = theirs.tombstonesSince else {
             return false
         }
         if let promotedAt = history.primarySince, rewrittenAt < promotedAt { return false }
-        return key <= history.keyAtPromotion ?? .max
+        return key <= (history.keyAtPromotion ?? .max)
     }
 
+    /// Decides a batch of keys, saves the losing files, copies the winning ones, and notes the
+    /// outcomes.
     private func resolve(_ keys: [NeedleKey]) async throws(StepError) -> FileCopier.Outcome {
         let mine = try await KeyStates(keys, on: own, throttle.environment)
         let theirs = try await KeyStates(
@@ -142,16 +160,17 @@ struct VolumeResolver {
             plan.filter { kinds.contains($0.resolution) }.map(\.key)
         }
         var outcome = FileCopier.Outcome()
-        var undone = Set<NeedleKey>()
+        var failed = Set<NeedleKey>()
         if !options.isDryRun {
             let unreadable = try await save(
                 chosen(.saved, .uncertain), from: own, isPrimary: false)
             outcome.damaged = unreadable
-            undone = Set(unreadable)
+            failed = Set(unreadable)
             if let primary {
                 let given = chosen(.copied, .deleted)
-                // The primary's least damaged replica is read. What even that one cannot give is
-                // replaced unsaved, because an intact version is better than none.
+                // The files that are about to be replaced are saved from the primary's least
+                // damaged replica. A file that even this one cannot read is replaced unsaved,
+                // because an intact version is better than none.
                 let replaced = given.filter {
                     theirs.file($0) != nil && theirs[$0]?.content != mine[$0]?.content
                 }
@@ -159,21 +178,23 @@ struct VolumeResolver {
                 outcome.add(
                     try await copier(from: own, to: primary).copy(
                         chosen(.copied), deleting: chosen(.deleted), over: theirs))
-                // The mirror process overwrites a fenced site later, but never a disputed file.
+                // The mirror process later overwrites the files of a fenced site, but never a
+                // standby's disputed file. So that is replaced here.
                 let taken =
-                    isFenced ? [] : chosen(.saved, .discarded).filter { !undone.contains($0) }
+                    isFenced ? [] : chosen(.saved, .discarded).filter { !failed.contains($0) }
                 outcome.add(try await copier(from: primary, to: own).copy(taken, over: mine))
-                undone.formUnion(Set(given + taken).subtracting(outcome.applied))
+                failed.formUnion(Set(given + taken).subtracting(outcome.applied))
             }
         }
-        for (key, resolution) in plan where !undone.contains(key) {
+        for (key, resolution) in plan where !failed.contains(key) {
             output.note(
                 resolution,
                 of: FileID(
                     volume: own.entry.volume, key: key,
                     cookie: (mine.file(key) ?? theirs[key])?.cookie ?? 0))
         }
-        // The site forgets its deletes when it becomes the standby.
+        // The list must be durable now, because the site forgets its deletes when it becomes the
+        // standby.
         if !options.isDryRun, !chosen(.unapplied).isEmpty { try output.sync() }
         return outcome
     }
