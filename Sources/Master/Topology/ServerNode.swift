@@ -252,6 +252,7 @@ package struct ServerNode: ProtocolPeer {
         capacity.freeVolumes = free(diskType)
         capacity.usedBytes = (usedBytes[diskType] ?? 0) &+ shardUsage(diskType).bytes
         capacity.freeBytes = diskSpace[diskType]?.free
+        capacity.isInMaintenance = condition.isInMaintenance
         capacity.isClosed = condition.isInMaintenance || isDrained
         return capacity
     }

@@ -261,6 +261,8 @@ extension World {
     func planted(_ status: ReplicaStatus, of id: VolumeID, at server: Server) -> ReplicaStatus {
         var status = status
         status.base = plantedBase(status, of: id)
+        // A heartbeat has the local size only with a base.
+        if status.base == nil { status.localSize = 0 }
         if plant == .storedGoal, register.catalog[id]?.encodings.domain ?? .server == .server {
             status.goal = status.goal.map {
                 ProtectionGoal(.server, plainReplication: $0.plainReplication)

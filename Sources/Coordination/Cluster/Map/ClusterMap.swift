@@ -133,7 +133,10 @@ package struct Capacity: Sendable, Hashable {
     /// The free disk space, or `nil` if the server does not report it.
     package var freeBytes: UInt64?
     /// Whether the server is in maintenance or drained, which excludes it from balancing.
+    ///
+    /// A drain of one directory closes the server until it confirms that it puts nothing there.
     package var isClosed = false
+    package var isInMaintenance = false
 
     package init() {}
 

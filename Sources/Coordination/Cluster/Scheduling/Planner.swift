@@ -439,8 +439,10 @@ final class Planner<Map: ClusterMap> {
     }
 
     func canMoveWithinServer(_ member: ObservedReplica, of set: ReplicaSet) -> Bool {
-        member.supports(.directories) && (try? checkMovable(set)) != nil
-            && !map.capacity(of: member.server.key, diskType: set.diskType).isClosed
+        guard member.supports(.directories), (try? checkMovable(set)) != nil else { return false }
+        // The move names its directory, so it need not wait until the server confirms a drain.
+        return !map.isDrained(member.server)
+            && !map.capacity(of: member.server.key, diskType: set.diskType).isInMaintenance
     }
 
     func checkMovable(_ set: ReplicaSet) throws(Obstacle) {

@@ -191,6 +191,7 @@ import Testing
             let cluster = m.a.world
             for node in Network.firstMaster..<Network.nodes {
                 cluster.network.block(from: 0, to: node, until: .max)
+                cluster.network.block(from: node, to: 0, until: .max)
             }
             try m.perform { try await m.switchover(to: m.b) }
             try m.run(for: 2 * second)
