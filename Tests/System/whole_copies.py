@@ -5,6 +5,9 @@
     mirror_tiered    the same with object storage
     restore_encoded  a restore names the saved rules before it writes anything, and completes with them
     restore_tiered   the same with object storage
+    restore_young    volumes that were overwritten after their encode are encoded again at once
+    mirror_young     the same for a first copy of tiered volumes
+    slots            a restore into too few slots is refused, and a first copy fits into just enough
     refill           a primary's disks are lost, and filled again
     blocked          a copy names the step that cannot run, and goes on once it can
     ages             a copy's age survives a restart, an election and a move; young volumes take no step
@@ -71,13 +74,15 @@ def fill_in_the_past(site, files, count, servers=3):
     return volumes
 
 
-def prepare(lab, files, step):
+def prepare(lab, files, step, is_young=False):
     """Returns the volumes of a primary that has encoded or tiered them all."""
     if step == "tier":
         lab.start_gateway()
     volumes = fill_in_the_past(lab.a, files, VOLUMES)
     lab.a.run("volume encode -force -shards=4+2" if step == "encode" else "volume tier", *volumes)
     lab.a.run(f"collection set pics {STEPS[step]}")
+    for volume in volumes if is_young else []:
+        files.change(next(fid for fid in files.live() if fid.startswith(f"{volume},")), b"new")
     return volumes
 
 
@@ -93,9 +98,9 @@ def check_complete(site, volumes):
         check(sizes and max(sizes) < FILE_SIZE, f"volume {volume} keeps {sizes} bytes outside its base")
 
 
-def mirror(lab, files, step):
+def mirror(lab, files, step, is_young=False):
     a, b = lab.a, lab.b
-    volumes = prepare(lab, files, step)
+    volumes = prepare(lab, files, step, is_young)
     lab.start_small(b)
     lab.mirror("follow", b, "-dryRun", says="lacks room")
     b.run(f"collection set pics {STEPS[step]}")
@@ -109,9 +114,9 @@ def mirror(lab, files, step):
     a.run("mirror status")
 
 
-def restore(lab, files, step):
+def restore(lab, files, step, is_young=False):
     b, backup = lab.b, f"-dir={lab.base}/backup"
-    volumes = prepare(lab, files, step)
+    volumes = prepare(lab, files, step, is_young)
     lab.a.run("backup", backup)
     lab.start_small(b)
     b.run("restore -dryRun", backup, code=1, says="lacks room")
@@ -122,6 +127,20 @@ def restore(lab, files, step):
     await_steps(b, volumes, step)
     files.cluster = b
     files.read_all()
+
+
+def slots(lab, files):
+    a, b, backup = lab.a, lab.b, f"-dir={lab.base}/backup"
+    a.start(2, flags=["-defaultReplication=001"])
+    for volume in a.grow("pics", "-count=9"):
+        files.fill(volume, 2)
+    a.run("backup", backup)
+    b.start(0, flags=["-defaultReplication=001"])
+    b.join(*(b.new_server("-max=6") for _ in range(2)))
+    b.run("restore", backup, code=1, says="need 18 slots, and the servers have 12 free")
+    check(b.listed() == [], "the refused restore has created volumes")
+    b.join(b.new_server("-max=6"))
+    lab.follow(), lab.synced(b, files)
 
 
 def refill(lab, files):
@@ -192,5 +211,6 @@ if __name__ == "__main__":
     run_scenarios("whole_copies", __doc__, [
         scenario("mirror_encoded", mirror, "encode"), scenario("mirror_tiered", mirror, "tier"),
         scenario("restore_encoded", restore, "encode"), scenario("restore_tiered", restore, "tier"),
+        scenario("restore_young", restore, "encode", True), scenario("mirror_young", mirror, "tier", True), scenario("slots", slots),
         scenario("refill", refill), scenario("blocked", blocked), scenario("ages", ages)], SmallDisks,
         lambda lab, generator: Files(lab.a, generator))

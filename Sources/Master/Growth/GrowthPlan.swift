@@ -85,9 +85,9 @@ extension MasterShared {
             if plan.sparesFullDisks, server.isNearlyFull(disk) {
                 obstacle = "\(server.url) has too little free space"
             }
-            if plan.excluded.contains(server.url) { obstacle = "was excluded" }
+            if plan.excluded.contains(server.url) { obstacle = "\(server.url) was excluded" }
             if let space = server.diskSpace[disk]?.free, space < plan.bytes {
-                obstacle = "has only \(Quantity.size(space)) free"
+                obstacle = "\(server.url) has only \(Quantity.size(space)) free"
             }
             let free = obstacle == nil ? server.free(disk) : 0
             let isOut = avoids && server.avoidedUntil != nil

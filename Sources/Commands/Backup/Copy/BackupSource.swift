@@ -83,4 +83,5 @@ package struct VolumeMembers: Sendable {
     /// Whether the replicas are known to have diverged.
     var differ = false
     var isDeleted = false
+    var base: BaseKind?
 }

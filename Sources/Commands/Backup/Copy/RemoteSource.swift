@@ -116,7 +116,8 @@ package struct RemoteSource: BackupSource {
         return VolumeMembers(
             info: info,
             nodes: (witnesses.isEmpty ? volume.members : witnesses).compactMap(\.address),
-            epoch: volume.epoch, differ: volume.has(.diverged), isDeleted: volume.isDeleted)
+            epoch: volume.epoch, differ: volume.has(.diverged), isDeleted: volume.isDeleted,
+            base: volume.isTiered == true ? .objects : volume.hasBase ? .shards : nil)
     }
 
     package func status(

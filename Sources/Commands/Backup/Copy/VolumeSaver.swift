@@ -126,7 +126,9 @@ struct VolumeSaver {
             copied.add(count, ordering: .relaxed)
             meter.advance(UInt64(count))
         }
-        let (content, kind) = try await copier.run(onSource: onSource)
+        let (copy, kind) = try await copier.run(onSource: onSource)
+        var content = copy
+        content.base = members.base
         // An interrupted run of this generation may have saved the only copy of the lost files.
         if let saved = try? history.backup(generation).content, content.hasLost(since: saved),
             let loss = content.loss

@@ -2,6 +2,7 @@ import ClusterClient
 import FoundationEssentials
 import Model
 import Platform
+import ReplicaControl
 
 /// A numbered backup, created by one run of `weed backup`.
 ///
@@ -69,6 +70,8 @@ struct VolumeBackup: Codable, Sendable {
         var damaged: [String] = []
         /// The size of the source's gaps: damaged regions whose content is unknown.
         var gapBytes: UInt64 = 0
+        /// The base that the volume had in the cluster; release 0.5 did not store it.
+        var base: BaseKind?
 
         var isWhole: Bool { damaged.isEmpty && gapBytes == 0 }
 

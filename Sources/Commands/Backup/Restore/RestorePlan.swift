@@ -50,7 +50,14 @@ struct RestorePlan {
     /// Only a scan finds a volume's age, so that is left out unless the outcome depends on it.
     private mutating func estimate() async throws {
         forecast = try await ask()
-        guard !forecast.shortage.isEmpty else { return }
+        if !forecast.shortage.isEmpty { try await estimateWithAges() }
+        let first = forecast.withSteps
+        backups =
+            backups.filter { first.contains($0.volume) }
+            + backups.filter { !first.contains($0.volume) }
+    }
+
+    private mutating func estimateWithAges() async throws {
         let mayShrink = try await ask { $0.ageSeconds = nil }.withSteps
         for backup in backups
         where absent[backup.volume] != nil
@@ -61,10 +68,6 @@ struct RestorePlan {
             absent[backup.volume] = isSkipped ? nil : volume.map { ArrivingVolume($0, run.options) }
         }
         forecast = try await ask()
-        let first = forecast.withSteps
-        backups =
-            backups.filter { first.contains($0.volume) }
-            + backups.filter { !first.contains($0.volume) }
     }
 
     /// Says which rules the cluster lacks and whether the volumes fit, and throws if they cannot.
@@ -98,12 +101,13 @@ struct RestorePlan {
 }
 
 extension ArrivingVolume {
-    /// Describes a volume that has not been scanned, as one that is too young for any step.
+    /// Describes a volume that has not been scanned, as one whose age makes no step due.
     fileprivate init(_ backup: VolumeBackup, _ options: RestoreOptions) {
         self.init(
             id: backup.volume, collection: backup.collection, bytes: backup.content?.length ?? 0,
             files: 0)
         ageSeconds = 0
+        sourceBase = backup.content?.base
         replication = options.replication ?? backup.info.replication
         diskType = DiskTypeName.inner(options.diskType ?? backup.diskType)
     }

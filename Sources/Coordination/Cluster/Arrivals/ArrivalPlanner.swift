@@ -16,6 +16,9 @@ struct ArrivalPlanner<Map: ClusterMap> {
         case bare = 1
     }
 
+    /// The free slots of a server from which on they are handed out evenly.
+    private static var scarceSlots: Int { 32 }
+
     private let planner: Planner<Map>
     private let volume: ArrivingVolume
     private let settings: ArrivalSettings
@@ -73,12 +76,34 @@ struct ArrivalPlanner<Map: ClusterMap> {
             room.roomiest(needsSlot: true) { $0.freeSlots >= slots }?.space.usableBytes ?? 0
                 >= bytes
         }.map(\.server)
-        return Spread.bytes(destination.replication, on: found.map { ($0.location, 1) }) > 0
-            ? found : nil
+        return canPlace(on: found) ? found : nil
     }
 
-    /// The servers that should get the replicas, or `nil` if too few have room.
-    var preferredServers: [ConnectedServer]? { Margin.allCases.lazy.compactMap(servers).first }
+    /// The servers that should get the replicas, or `nil` if any may.
+    var preferredServers: [ConnectedServer]? {
+        let roomy = Margin.allCases.lazy.compactMap(servers).first
+        return withMostSlots(among: roomy ?? rooms.map(\.server)) ?? roomy
+    }
+
+    /// Returns the fewest servers with the most free slots that can take the volume, if slots are scarce.
+    ///
+    /// A random choice could leave the last slots on too few servers for the replication.
+    private func withMostSlots(among servers: [ConnectedServer]) -> [ConnectedServer]? {
+        let map = planner.map
+        let type = destination.firstDiskType
+        guard !servers.contains(where: { map.mayAddSlots(on: $0.key, diskType: type) }) else {
+            return nil
+        }
+        let free = servers.map { map.capacity(of: $0.key, diskType: type).freeVolumes }
+        guard free.allSatisfy({ $0 <= Self.scarceSlots }) else { return nil }
+        return Set(free).filter { $0 > 0 }.sorted(by: >).lazy
+            .map { least in zip(servers, free).filter { $1 >= least }.map(\.0) }
+            .first(where: canPlace)
+    }
+
+    private func canPlace(on servers: [ConnectedServer]) -> Bool {
+        Spread.bytes(destination.replication, on: servers.map { ($0.location, 1) }) > 0
+    }
 
     /// Returns why the volume has to wait, or `nil` if it may begin.
     ///

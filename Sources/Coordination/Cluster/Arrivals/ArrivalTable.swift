@@ -22,6 +22,8 @@ struct ArrivalTable: Sendable {
     private static let stepDelay = Duration.seconds(60)
 
     private var byVolume: [VolumeID: Entry] = [:]
+    /// The bases of the sources, which outlast the entries because a step may be blocked for long.
+    private(set) var sourceBases: [VolumeID: BaseKind] = [:]
 
     var isEmpty: Bool { byVolume.isEmpty }
     /// The entries, by the ids of their volumes.
@@ -45,6 +47,10 @@ struct ArrivalTable: Sendable {
     mutating func hold(_ volume: ArrivingVolume, for copier: UInt64, now: Duration) {
         byVolume[volume.id] = Entry(
             volume: volume, copier: copier, endsAt: now + ArrivalRequest.lease)
+        if sourceBases.count >= RoomForecast.volumeLimit {
+            sourceBases = sourceBases.filter { byVolume[$0.key] != nil }
+        }
+        sourceBases[volume.id] = volume.sourceBase
         guard byVolume.count > Self.limit,
             let oldest = byVolume.min(by: { ($0.value.endsAt, $0.key) < ($1.value.endsAt, $1.key) })
         else { return }

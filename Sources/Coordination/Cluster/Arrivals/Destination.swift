@@ -52,11 +52,13 @@ struct Destination {
         func isDue(_ seconds: UInt64?) -> Bool {
             seconds.map { $0 <= volume.ageSeconds ?? .max } ?? false
         }
+        let inherited = InheritedStep(from: volume.sourceBase, under: rule, settings.scheduler)
         replication = volume.replication ?? rule?.replication ?? settings.defaultReplication
         let copies = replication.copies
         let ownType = volume.diskType ?? rule?.diskType ?? ""
         let moveTo = rule?.moveTo.flatMap { settings.servers[$0]?.count ?? 0 >= copies ? $0 : nil }
-        diskType = isDue(rule?.moveAfterSeconds) ? moveTo ?? ownType : ownType
+        let isMoveDue = inherited == .encode || isDue(rule?.moveAfterSeconds)
+        diskType = isMoveDue ? moveTo ?? ownType : ownType
         // An old volume skips the fast disks, which it would only pass through.
         firstDiskType = volume.diskType == nil && volume.ageSeconds != nil ? diskType : ownType
         overflowType = moveTo == diskType ? nil : moveTo
@@ -64,7 +66,7 @@ struct Destination {
         let hasStore = servers.contains(where: \.hasObjectStore)
         overflowsToTier = rule?.tierAfterSeconds != nil && hasStore
 
-        if isDue(rule?.tierAfterSeconds) {
+        if inherited == .tier || isDue(rule?.tierAfterSeconds) {
             if hasStore {
                 form = .tiered
             } else {
@@ -76,7 +78,9 @@ struct Destination {
         let isFull = Double(volume.bytes) >= settings.fullSizes[diskType] ?? .infinity
         let isEncodeDue =
             rule?.encodeAfter == nil ? isFull && isDue(quiet) : isDue(rule?.encodeAfterSeconds)
-        guard isEncodeDue, rule?.moveTo ?? diskType == diskType else { return }
+        guard isEncodeDue || inherited == .encode, rule?.moveTo ?? diskType == diskType else {
+            return
+        }
         let ratio = rule?.shards ?? settings.scheduler.encodeRatio
         let needed = (ratio.total + ratio.parity - 1) / ratio.parity
         let footprint = Footprint(bytes: volume.liveBytes, files: volume.files)

@@ -68,7 +68,7 @@ package struct Reception: Sendable {
     /// Where an admitted volume should be created.
     package struct Place: Sendable {
         package let diskType: String
-        /// The servers, as `host:port`, that have too little room, provided that others have enough.
+        /// The servers, as `host:port`, that should get no replica, because others have more room.
         package let avoided: Set<String>
     }
 

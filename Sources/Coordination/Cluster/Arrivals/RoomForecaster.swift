@@ -154,6 +154,14 @@ struct RoomForecaster: Sendable {
                     + "is so uneven that it holds \(size(limit)): \(remedy)", true
             )
         }
+        let slots = places.compactMap(\.slots)
+        let free = slots.reduce(0, +)
+        if slots.count == places.count, need.slots > Double(free) {
+            return (
+                "the volumes need \(Quantity.count(Int(need.slots.rounded(.up)), "slot")), "
+                    + "and the servers have \(free) free: raise their -max", true
+            )
+        }
         guard canPlace(setting, bytes: largest.replicaSize) else {
             return (
                 "too few servers have \(Quantity.size(largest.replicaSize)) free for volume \(largest.id): "
@@ -168,12 +176,6 @@ struct RoomForecaster: Sendable {
                 "\(totals), which leaves too little to encode and vacuum them: \(remedy)", false
             )
         }
-        let slots = places.compactMap(\.slots)
-        let free = slots.reduce(0, +)
-        guard slots.count == places.count, need.slots > Double(free) else { return nil }
-        return (
-            "the volumes need \(Quantity.count(Int(need.slots.rounded(.up)), "slot")), "
-                + "and the servers have \(free) free: raise their -max", false
-        )
+        return nil
     }
 }

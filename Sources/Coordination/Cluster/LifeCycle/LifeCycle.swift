@@ -76,14 +76,23 @@ struct LifeCycle<Map: ClusterMap> {
         planner.scheduler.arrivals[self.set.id]?.isHeld(at: planner.conditions.now) ?? false
     }
 
+    /// An operator's decode ends what the volume has inherited from the source of its copy.
+    private var inheritedStep: InheritedStep? {
+        guard let base = planner.scheduler.arrivals.sourceBases[self.set.id], self.set.hasFiles,
+            self.set.row.encodings.decodedAt == nil
+        else { return nil }
+        return InheritedStep(from: base, under: rule, planner.scheduler.settings)
+    }
+
     /// The step that the volume is old enough for, whether or not it can run.
     var dueStep: DueStep? {
         guard !isArriving else { return nil }
         let set = self.set
         let quiet = planner.scheduler.settings.encodeAfter
+        let inherited = inheritedStep
         // A volume that is old enough for the tier skips the earlier steps, which may lack room.
         if awaitsTier, !isHalfMoved,
-            isAsOld(as: rule?.tierAfterSeconds)
+            inherited == .tier || isAsOld(as: rule?.tierAfterSeconds)
                 || planner.scheduler.earlyMoves.contains(set, for: .tier)
         {
             return .tier
@@ -94,10 +103,11 @@ struct LifeCycle<Map: ClusterMap> {
         // Shards stay on their disk type, so the move must come before the encode.
         if let type = rule?.moveTo, set.members.contains(where: { $0.diskType != type }) {
             let isDue =
-                isHalfMoved || isAsOld(as: rule?.moveAfterSeconds)
+                isHalfMoved || inherited == .encode || isAsOld(as: rule?.moveAfterSeconds)
                 || planner.scheduler.earlyMoves.contains(set, for: .migrate)
             return isDue ? .move(to: type) : nil
         }
+        if inherited == .encode { return rule?.encodeAfter == nil ? .encodeFullVolume : .encode }
         guard rule?.encodeAfter == nil else {
             return isAsOld(as: rule?.encodeAfterSeconds) ? .encode : nil
         }

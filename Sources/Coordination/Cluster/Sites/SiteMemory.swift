@@ -232,5 +232,8 @@ extension CatalogEntry {
         self.init(
             volume: row.id, collection: row.collection, ttl: row.ttl, condition: condition,
             members: row.members)
+        base = row.encodings.listed.last(where: \.isReady).map {
+            $0.encoding.kind == .objects ? .objects : .shards
+        }
     }
 }

@@ -83,6 +83,7 @@ extension ArrivingVolume {
         let isCounted = entries.allSatisfy { $0.digest != nil || $0.lastWrite != nil }
         guard files > 0 || !isCounted else { return nil }
         self.init(id: id, collection: row.collection, bytes: view.liveBytes(of: id), files: files)
+        sourceBase = row.base
         let now = site.unixSeconds
         ageSeconds = entries.compactMap(\.lastWrite).max().map { now - min(now, $0) }
     }

@@ -5,6 +5,24 @@ package import WireMessages
 
 // Converts the values in `ReplicaControl/Arrivals` to and from their gRPC messages, and makes the calls.
 
+extension BaseKind {
+    /// Decodes a kind; 0 and unknown numbers stand for none.
+    init?(message: UInt32) {
+        switch message {
+        case 1: self = .shards
+        case 2: self = .objects
+        default: return nil
+        }
+    }
+
+    var message: UInt32 {
+        switch self {
+        case .shards: 1
+        case .objects: 2
+        }
+    }
+}
+
 extension MasterPb_ArrivingVolume {
     fileprivate init(_ volume: ArrivingVolume) {
         self.init()
@@ -17,6 +35,7 @@ extension MasterPb_ArrivingVolume {
         if let setting = volume.replication { replication = UInt32(setting.stored) }
         if let type = volume.diskType { diskType = type }
         isStalled = volume.isStalled
+        sourceBase = volume.sourceBase?.message ?? 0
     }
 
     /// The volume, with its numbers capped so that a false size cannot cause an overflow on the
@@ -32,6 +51,7 @@ extension MasterPb_ArrivingVolume {
         }
         if hasDiskType { volume.diskType = DiskTypeName.inner(diskType) }
         volume.isStalled = isStalled
+        volume.sourceBase = BaseKind(message: sourceBase)
         return volume
     }
 }

@@ -91,15 +91,18 @@ extension MasterPb_CatalogEntry {
         ttl = UInt32(entry.ttl.count) << 8 | UInt32(entry.ttl.unit.rawValue)
         condition = UInt32(entry.condition.rawValue)
         members = entry.members.map(\.bits)
+        base = entry.base?.message ?? 0
     }
 
     var decoded: CatalogEntry {
-        CatalogEntry(
+        var entry = CatalogEntry(
             volume: volumeID, collection: collection,
             ttl: TimeToLive(
                 stored: UInt8(truncatingIfNeeded: ttl >> 8), UInt8(truncatingIfNeeded: ttl)),
             condition: .init(message: condition) ?? .unfinished,
             members: members.map(DirectoryID.init(bits:)))
+        entry.base = BaseKind(message: base)
+        return entry
     }
 }
 

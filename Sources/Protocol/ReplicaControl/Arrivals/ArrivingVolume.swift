@@ -9,6 +9,8 @@ package struct ArrivingVolume: Sendable, Hashable {
     package var files: UInt64
     /// The time since the last upload; `nil` if it is not known yet.
     package var ageSeconds: UInt64?
+    /// The base of the volume that is copied; `nil` if that has full replicas, or does not tell.
+    package var sourceBase: BaseKind?
     /// The settings that the volume brings along; the cluster's defaults and rules supply the others.
     package var replication: ReplicaPlacement?
     package var diskType: String?

@@ -129,9 +129,12 @@ package struct MirrorAdvice: Sendable {
             steps.append("Start the mirror process: `weed mirror run \(flags())`.")
         } else {
             reasons += findings.progressText.map { [$0] } ?? []
+            let lacksRoom = findings.problems.contains { $0.kind == .noRoom }
             steps.append(
-                "Wait while the mirror process catches up. If the lag keeps rising, "
-                    + "fix the listed causes, or check the link and -limitMBps.")
+                lacksRoom
+                    ? "Make room on the standby. The mirror process then goes on by itself."
+                    : "Wait while the mirror process catches up. If the lag keeps rising, "
+                        + "fix the listed causes, or check the link and -limitMBps.")
         }
         let own = flags(needsPeer: false)
         if findings.problems.contains(where: { [.noProcess, .unreachable].contains($0.kind) }) {

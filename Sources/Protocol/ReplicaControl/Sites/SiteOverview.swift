@@ -80,6 +80,8 @@ package struct CatalogEntry: Sendable, Hashable {
     package var condition: Condition
     /// The directories with the volume's current replicas.
     package var members: [DirectoryID]
+    /// The volume's base; `nil` if it has none, or its leader runs release 0.5.
+    package var base: BaseKind?
 
     package init(
         volume: VolumeID, collection: String, ttl: TimeToLive, condition: Condition,

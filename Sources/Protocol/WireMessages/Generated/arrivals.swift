@@ -40,6 +40,7 @@ public struct MasterPb_ArrivingVolume: WireMessage {
     public mutating func clearDiskType() { _diskType = nil }
     private var _diskType: String?
     public var isStalled = false
+    public var sourceBase: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -53,6 +54,7 @@ public struct MasterPb_ArrivingVolume: WireMessage {
         case 7: try reader.read(&_replication)
         case 8: try reader.read(&_diskType)
         case 9: try reader.read(&isStalled)
+        case 10: try reader.read(&sourceBase)
         default: reader.keep()
         }
     }
@@ -66,6 +68,7 @@ public struct MasterPb_ArrivingVolume: WireMessage {
         writer.write(7, _replication)
         writer.write(8, _diskType)
         writer.write(9, isStalled)
+        writer.write(10, sourceBase)
     }
 }
 

@@ -135,6 +135,7 @@ public struct MasterPb_CatalogEntry: WireMessage {
     public var ttl: UInt32 = 0
     public var condition: UInt32 = 0
     public var members: [UInt64] = []
+    public var base: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -144,6 +145,7 @@ public struct MasterPb_CatalogEntry: WireMessage {
         case 3: try reader.read(&ttl)
         case 4: try reader.read(&condition)
         case 5: try reader.read(&members)
+        case 6: try reader.read(&base)
         default: reader.keep()
         }
     }
@@ -153,6 +155,7 @@ public struct MasterPb_CatalogEntry: WireMessage {
         writer.write(3, ttl)
         writer.write(4, condition)
         writer.write(5, members)
+        writer.write(6, base)
     }
 }
 

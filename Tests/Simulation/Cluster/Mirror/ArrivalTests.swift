@@ -62,6 +62,22 @@ import Testing
         }
     }
 
+    @Test func aVolumeThatIsEncodedOnThePrimaryIsEncodedWhateverItsAge() {
+        play(catching: [.baseIsLost]) { m in
+            for id in Self.volumes {
+                let encode = JobRequest.encode(ShardRatio(data: 4, parity: 2), force: true)
+                try m.a.world.expect(m.a.world.submit(encode, id), "an encode to be accepted")
+                try m.wait(for: "an encode") {
+                    m.a.world.leader?.scheduler.jobs.allSatisfy { $0.endedAt != nil } == true
+                }
+            }
+            try m.setStandbyRule(encodeAfter: 86_400, "4+2")
+            try m.follow()
+            try m.awaitEncodes(of: Self.volumes, files: Self.filesPerVolume)
+            try m.awaitSync()
+        }
+    }
+
     @Test func anElectionAndANewProcessDoNotStopTheCopy() {
         play { m in
             try m.setStandbyRule(encodeAfter: 190, "4+2")

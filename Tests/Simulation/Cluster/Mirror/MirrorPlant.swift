@@ -17,7 +17,7 @@ enum MirrorPlant: CaseIterable {
     case unconditionalCopy, conditionAfterFetch
     case otherCookieReplaces, sameKeyBands
     case followsWithoutResolve, resolveIgnoresSync
-    case admitsEveryVolume, ageIsLost, holdIsIgnored
+    case admitsEveryVolume, ageIsLost, baseIsLost, holdIsIgnored
     case copyRestartsTTL, deleteTakesChunks
     case adviceAppliesDeletes, vacuumKeepsTombstones, promotionForgetsKeys, refillIgnoresDeletion
 
@@ -55,6 +55,8 @@ enum MirrorPlant: CaseIterable {
             for index in overview.rows.entries.indices {
                 overview.rows.entries[index].members = site.world.machines.map(\.directory)
             }
+        case .baseIsLost:
+            for index in overview.rows.entries.indices { overview.rows.entries[index].base = nil }
         case .missingRowIsDeleted:
             overview.rows.entries += exchange(&overview.rows.removed, with: []).map {
                 CatalogEntry(

@@ -1,0 +1,25 @@
+import Allocation
+import Model
+import ReplicaControl
+
+/// The step that a copied volume takes whatever its age and size, because its source has taken it.
+///
+/// Age alone would miss a source that was overwritten after its step, tiered early, or encoded by
+/// hand, and its copy would need more room than it does.
+enum InheritedStep {
+    case encode, tier
+
+    /// Returns `nil` if the source has full replicas, or the cluster would never take such a step.
+    init?(from base: BaseKind?, under rule: CollectionRule?, _ settings: SchedulerSettings) {
+        guard let base else { return nil }
+        let encodes =
+            rule?.encodeAfter == nil ? settings.encodeAfter != nil : rule?.encodeAfterSeconds != nil
+        if base == .objects, rule?.tierAfterSeconds != nil {
+            self = .tier
+        } else if encodes {
+            self = .encode
+        } else {
+            return nil
+        }
+    }
+}
