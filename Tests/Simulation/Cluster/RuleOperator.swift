@@ -182,8 +182,11 @@ final class RuleOperator: @unchecked Sendable {
             world.coverage.count("listed obstacles")
         }
         try world.run(for: 10 * second)
-        for name in ["", "*"] { set(CollectionRule(name: name)) }
-        try world.run(for: second)
+        // The pattern goes first, because it would apply once the collection's own rule is gone.
+        for name in ["*", ""] {
+            set(CollectionRule(name: name))
+            try world.run(for: second)
+        }
     }
 
     // MARK: Planted bugs

@@ -13,7 +13,7 @@ extension World {
         let description: String
     }
 
-    /// Runs a script with a few seeds, which vary the order of messages; with each of `plants` it has to fail.
+    /// Runs a script with a few seeds, which vary the order of messages; each of `plants` has to fail one.
     static func play(
         racks: [Int] = [], directories: Int = 1, disks: [[[String]]] = [],
         seeds: ClosedRange<UInt64> = 1...3,
@@ -52,7 +52,9 @@ extension World {
         BackgroundThread {
             var found = seeds.compactMap { failure($0, nil) }
             for plant in plants {
-                guard let failure = failure(seeds.lowerBound, plant) else {
+                // A power cut may happen to keep what a bug has failed to sync, so one seed is not enough.
+                let first = seeds.lazy.compactMap { failure($0, plant) }.first { _ in true }
+                guard let failure = first else {
                     found.append("the planted bug \(plant) was not caught")
                     continue
                 }
