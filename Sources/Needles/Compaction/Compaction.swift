@@ -201,7 +201,7 @@ struct CompactionCopier {
         try buffered(key, size: 0, .tombstone(at: time))
     }
 
-    /// Records a file as lost, because the source's base cannot supply it.
+    /// Records a file as lost, because the source's base or disk cannot supply it.
     mutating func giveUp(_ key: NeedleKey, _ entry: IndexEntry, cookie: UInt32?) throws(NeedleError)
     {
         var summary =

@@ -10,6 +10,17 @@ extension DataFile {
         return DataFile(thin.table.header, local: local, base: thin.base)
     }
 
+    /// Returns whether a record of ``localFile`` cannot be read, although other parts of that can.
+    func isInBadSector(_ record: KeyedEntry) -> Bool {
+        do {
+            _ = try read(record.key, record.entry)
+            return false
+        } catch {
+            guard case .io = error, !error.isBaseUnreachable else { return false }
+            return ReadProbe.isReadable(localFile)
+        }
+    }
+
     /// Runs `read`, and repeats it after an I/O error on a view in which bad sectors look like
     /// damaged records.
     ///

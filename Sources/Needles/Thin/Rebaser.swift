@@ -217,7 +217,13 @@ final class Rebaser {
     ) throws(NeedleError) {
         try RecordRuns.forEach(files[...], in: view) { file, bytes throws(NeedleError) in
             try willCopy(file.entry)
-            try progress.copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
+            do throws(NeedleError) {
+                try progress.copier.copyLive(file.key, file.entry, loaded: bytes, now: now)
+            } catch {
+                guard request.acceptsLoss, view.isInBadSector(file) else { throw error }
+                let header = try? view.header(at: file.entry.offset)
+                try progress.copier.giveUp(file.key, file.entry, cookie: header?.cookie)
+            }
         }
         files = []
     }

@@ -145,6 +145,22 @@ import Testing
         }
     }
 
+    @Test func aForcedDecodeGivesUpFilesInABadSector() {
+        World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [0])
+            try world.complete(.encode(ShardRatio(data: 2, parity: 1), force: false), for: id)
+            for key in 1...3 { try world.put(key, in: id, on: 0) }
+            for machine in world.machines.dropFirst() { machine.wipe() }
+            try Self.spoilSector(of: id, in: world)
+            let wanted = world.contents(id, on: 0)
+            try world.run(for: 5 * second)
+            try world.perform(.decode(force: true), for: id)
+            try world.expect(world.machines[0].server?.volumes[id]?.base == nil, "a full replica")
+            try world.expect(world.contents(id, on: 0) == wanted, "the readable files")
+        }
+    }
+
     /// The older version has no valid metadata CRC, like a record that SeaweedFS wrote.
     @Test func verificationFindsAnOverwriteInABadSector() {
         World.play(racks: [1], seeds: 1...1) { world in
