@@ -75,6 +75,7 @@ struct ShardNetwork: ShardEnvironment {
                 paths: machine.paths(id), environment: server.engine, diskID: 0,
                 diskType: machine.directory(of: id).diskType, fill)
         )
+        world.noteLackingKeys(of: id, on: machine)
         world.coverage.count("extractions")
     }
 

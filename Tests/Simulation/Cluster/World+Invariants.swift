@@ -128,7 +128,7 @@ extension World {
 
     /// Notes the keys whose acknowledged change a replica lacks for a reason outside the product.
     ///
-    /// The replica has just opened after a fault, or has been adopted or accepted as it was found.
+    /// The replica has just opened after a fault, was built from shards alone, or was adopted or accepted.
     func noteLackingKeys(of id: VolumeID, on machine: Machine) {
         guard let history = oracle.volumes[id] else { return }
         for key in history.keys.indices {
