@@ -153,7 +153,7 @@ extension VolumeAdmin {
             let progress = ComparisonProgress("merge", total: total, format: admin.format)
             defer { progress.end() }
             for other in sides.dropFirst() {
-                try Comparison(left: sides[0], right: other, progress: progress)
+                try FileComparison(left: sides[0], right: other, progress: progress)
                     .compare(VolumeName(collection: volume.collection, id: volume.volume))
             }
             guard progress.collisions == 0 || isForced else {

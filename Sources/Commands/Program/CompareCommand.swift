@@ -84,7 +84,7 @@ struct CompareCommand: Runnable {
         if format == .text {
             for lack in lacks { Terminal.out("volume \(lack.volume) is not on \(lack.side)") }
         }
-        let comparison = Comparison(left: left, right: right, progress: progress)
+        let comparison = FileComparison(left: left, right: right, progress: progress)
         for volume in common { try comparison.compare(volume) }
         progress.end()
         let (files, differences) = progress.counts

@@ -113,8 +113,8 @@ extension MasterHandler {
 
     private func lookupReply(_ parameters: Parameters) -> Reply {
         let asked = parameters["fileId"].isEmpty ? parameters["volumeId"] : parameters["fileId"]
-        let text = VolumeLookup.volumePart(asked)
-        let (status, retryAfter, write) = VolumeLookup(core).response(
+        let text = LocationLookup.volumePart(asked)
+        let (status, retryAfter, write) = LocationLookup(core).response(
             text, collection: parameters["collection"])
         var reply = Reply.json(status, pretty: parameters.isPretty, write)
         reply.retryAfter = retryAfter
@@ -183,7 +183,7 @@ extension MasterHandler {
         case .file: text = MasterHandler.redirectVolume(request.path)
         case .lookup:
             let query = request.query
-            text = VolumeLookup.volumePart(query["fileId"] ?? query["volumeId"] ?? "")
+            text = LocationLookup.volumePart(query["fileId"] ?? query["volumeId"] ?? "")
         default: return false
         }
         guard !request.hasBody, let volume = MasterHandler.volumeID(text) else { return false }

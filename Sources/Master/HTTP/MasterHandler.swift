@@ -76,7 +76,7 @@ struct MasterHandler: RequestHandler {
         case .unknown: Reply.notFound.send(request, exchange)
         case .volumeLookup:
             withParameters(request, exchange) {
-                VolumeLookup(core).reply($0).send(request, exchange)
+                LocationLookup(core).reply($0).send(request, exchange)
             }
         case .delete:
             withParameters(request, exchange) { parameters in

@@ -86,7 +86,7 @@ struct JobRoutes {
                 MoveReports.Drains(drains: try moves.drains(parameters)), pretty: pretty)
         case .volumeAccept:
             try await accept(parameters)
-            return VolumeLookup(core).reply(parameters)
+            return LocationLookup(core).reply(parameters)
         case .forgetServer:
             let node = try parameters.node()
             try await forgetServer(node)

@@ -3,7 +3,7 @@ import ReplicaControl
 import Synchronization
 
 /// Writes the locations of volumes as JSON.
-package struct VolumeLookup {
+package struct LocationLookup {
     private let core: MasterCore
 
     package init(_ core: MasterCore) { self.core = core }

@@ -1,7 +1,7 @@
 package import Model
 
 /// Compares the files of two volume servers or sets of directories, one volume at a time.
-package struct Comparison {
+package struct FileComparison {
     let left: any ComparedSide
     let right: any ComparedSide
     package let progress: ComparisonProgress
