@@ -77,7 +77,7 @@ extension HeartbeatClient {
                 retryLogger.error("\(end.problem)")
                 try? await Task.sleep(for: HeartbeatClient.duplicatePause)
             }
-            await pauses.take(isShort: isElection || end.isUnreachable && !end.wasMember)
+            await pauses.take(isShort: isElection || (end.isUnreachable && !end.wasMember))
         }
         left("this server is stopping")
     }

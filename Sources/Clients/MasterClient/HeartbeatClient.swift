@@ -256,7 +256,7 @@ public final class HeartbeatClient: Sendable {
             if memory.topologyID == topologyID {
                 memory.epoch = max(memory.epoch, recoveryNumber)
             }
-            guard memory != state.memory || isLeading && !state.isMemorySaved else { return nil }
+            guard memory != state.memory || (isLeading && !state.isMemorySaved) else { return nil }
             state.memory = memory
             state.isMemorySaved = true
             guard !state.isRemembering else { return nil }

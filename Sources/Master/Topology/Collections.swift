@@ -78,7 +78,7 @@ package struct Collections {
             // Wrapping keeps a server's false report from causing a trap, and still cancels out.
             entry.state.bytes = isAdded ? entry.state.bytes &+ bytes : entry.state.bytes &- bytes
             precondition(
-                entry.volumes > 0 || entry.volumes == 0 && entry.state.bytes == 0,
+                entry.volumes > 0 || (entry.volumes == 0 && entry.state.bytes == 0),
                 "a volume was not counted")
             return entry.volumes == 0
         }

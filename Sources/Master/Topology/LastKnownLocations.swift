@@ -140,8 +140,9 @@ extension MasterShared {
         let places = places(of: id, collection: collection)
         // `retryAfter` comes last, because it copies the leader's state and reads the clock.
         guard let layout = topology.volumes[id]?.layout,
-            places.count < topology.encodedVolumes[id]?.members
-                ?? topology.layouts[layout].key.replication.copies,
+            places.count
+                < (topology.encodedVolumes[id]?.members
+                    ?? topology.layouts[layout].key.replication.copies),
             retryAfter != nil
         else { return places }
         if let awaited = awaitedMembers(of: id, collection: collection) {

@@ -33,7 +33,7 @@ package struct PeerFailure {
         var avoided: [ServerKey: String] = [:]
         for failure in failures
         where avoided[failure.server.key] == nil && avoided[failure.peer.key] == nil {
-            let isServerWorse = counts[failure.server.key] ?? 0 > counts[failure.peer.key] ?? 0
+            let isServerWorse = (counts[failure.server.key] ?? 0) > (counts[failure.peer.key] ?? 0)
             avoided[isServerWorse ? failure.server.key : failure.peer.key] =
                 "\(failure.server.url) cannot send changes to \(failure.peer.url): \(failure.reason)"
         }

@@ -164,7 +164,7 @@ extension Topology {
     func lacksSlots(for layout: LayoutKey) -> Bool {
         let open = servers.values.count { $0.free(layout.diskType) > 0 }
         return open == 0
-            || open < layout.replication.copies && whyImpossible(layout.replication) == nil
+            || (open < layout.replication.copies && whyImpossible(layout.replication) == nil)
     }
 
     /// The servers, sorted by data center, rack and address.

@@ -359,7 +359,7 @@ package struct Topology {
 
     private mutating func rememberRack(_ server: ServerNode) {
         guard racks[server.dataCenter] != nil || racks.count < Topology.rememberedRacks,
-            racks[server.dataCenter]?.count ?? 0 < Topology.rememberedRacks
+            (racks[server.dataCenter]?.count ?? 0) < Topology.rememberedRacks
         else { return }
         racks[server.dataCenter, default: []].insert(server.rack)
     }

@@ -114,8 +114,8 @@ import Testing
     @Test func rulesHold() {
         let outcome = Self.runChosen(count: 20, .withRules).1
         #expect(outcome.failures.map(\.seed) == [])
-        guard outcome.coverage.counts["seeds"] ?? 0 >= 10 else { return }
-        #expect(outcome.coverage.counts["rule changes during a step"] ?? 0 > 0)
+        guard (outcome.coverage.counts["seeds"] ?? 0) >= 10 else { return }
+        #expect((outcome.coverage.counts["rule changes during a step"] ?? 0) > 0)
     }
 
     @Test func seedsHold() {

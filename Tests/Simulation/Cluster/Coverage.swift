@@ -17,8 +17,8 @@ struct Coverage: Sendable, CustomStringConvertible {
     var overusedExcuses: [Excuse] {
         Excuse.allCases.filter {
             let bound = $0.bound(among: counts["seeds"] ?? 0)
-            return excusedSeeds[$0]?.count ?? 0 > bound
-                || excusedKeys[$0] ?? 0 > bound * Excuse.keysPerSeed
+            return (excusedSeeds[$0]?.count ?? 0) > bound
+                || (excusedKeys[$0] ?? 0) > bound * Excuse.keysPerSeed
         }
     }
 

@@ -45,7 +45,7 @@ final class DiskOutage {
             inode.badRange.withLock({ $0.isEmpty })
         else { return false }
         let start = (data.thin?.localOffset(offset) ?? offset) / ReadProbe.sector * ReadProbe.sector
-        guard start > 0, start + ReadProbe.sector <= data.thin?.localOffset(end) ?? end else {
+        guard start > 0, start + ReadProbe.sector <= (data.thin?.localOffset(end) ?? end) else {
             return false
         }
         inode.badRange.withLock { $0 = start..<start + ReadProbe.sector }

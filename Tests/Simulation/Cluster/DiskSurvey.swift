@@ -56,7 +56,8 @@ struct DiskSurvey {
         var fewest = names.count
         for lost in 0..<1 << names.count where lost.nonzeroBitCount < fewest {
             let left = pieces.reduce(0) { $1.group & lost == 0 ? $0 | $1.number : $0 }
-            if left.nonzeroBitCount < base?.dataShards ?? 0 || !onlyShards && replicas & ~lost == 0
+            if left.nonzeroBitCount < (base?.dataShards ?? 0)
+                || (!onlyShards && replicas & ~lost == 0)
             {
                 fewest = lost.nonzeroBitCount
             }
@@ -74,7 +75,7 @@ struct DiskSurvey {
         machines.filter { machine in machine.has(id) || shards.contains { $0.machine === machine } }
     }
 
-    var hasAllShards: Bool { Set(shards.map(\.id.number)).count == base?.shardCount ?? 0 }
+    var hasAllShards: Bool { Set(shards.map(\.id.number)).count == (base?.shardCount ?? 0) }
 
     // MARK: Room
 

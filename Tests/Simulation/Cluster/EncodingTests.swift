@@ -381,7 +381,7 @@ import Testing
             for key in 0..<2 {
                 repeat {
                     try world.put(key, in: id, on: 0)
-                } while try world.volume(id, on: 0).locate(NeedleKey(key + 1))?.1.size ?? 0 < 600
+                } while try (world.volume(id, on: 0).locate(NeedleKey(key + 1))?.1.size ?? 0) < 600
             }
             world.elect(after: millisecond)
             try world.wait(for: "the policy") { isEncoded }

@@ -133,7 +133,7 @@ struct ErasureDisturbances {
     func convert(_ id: VolumeID) -> Bool {
         // After crashes alone every holder returns, so the operator waits instead of forcing.
         world.submit(.decode(force: false), id)
-            || !world.hasOnlyCrashes && world.submit(.decode(force: true), id)
+            || (!world.hasOnlyCrashes && world.submit(.decode(force: true), id))
     }
 
     /// Does the next thing that leads to a step of erasure coding.

@@ -105,7 +105,7 @@ import Testing
             world.machines[1].start()
             try world.wait(for: "a report") { world.health(of: id)?.has(.uniqueFiles) == true }
             let vacuum = try? world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)
-            try world.expect(vacuum?.failure ?? .refused == .refused, "the vacuum to be refused")
+            try world.expect((vacuum?.failure ?? .refused) == .refused, "the vacuum to be refused")
             try world.followAdvice(for: id)
             try world.expect(world.contents(id, on: 0)?[0] == .absent, "the delete")
         }
@@ -352,7 +352,7 @@ import Testing
             let target = world.machines[2]
             world.submit(.move(from: world.key(0), to: world.key(2)), id)
             try world.wait(for: "the stored epoch") {
-                target.server?.status(id)?.storedEpoch ?? 0 != 0
+                (target.server?.status(id)?.storedEpoch ?? 0) != 0
             }
             target.cutPower()
             world.elect(after: second)

@@ -82,7 +82,7 @@ final class Ledger {
 
     func acknowledge(_ change: Operation) {
         guard var key = key(change.key, of: change.volume),
-            key.promise?.change.began ?? 0 <= change.began
+            (key.promise?.change.began ?? 0) <= change.began
         else { return }
         key.promise = Promise(change: change, holders: change.disks)
         key.candidates.removeAll { $0.ended < change.began }
@@ -140,7 +140,7 @@ final class Ledger {
                 return nil
             }
             let wasHolder = promise.holders.contains(disk)
-            guard others.isEmpty || isMerge && wasHolder else {
+            guard others.isEmpty || (isMerge && wasHolder) else {
                 // The product relies on the other copies from now on.
                 if wasHolder, promise.holders.isDisjoint(with: others) {
                     volumes[id]?.keys[key].promise?.holders.formUnion(others)
@@ -160,7 +160,7 @@ final class Ledger {
         volumes[id]?.keys[key].promise?.lastFault = now()
         let promised: Content = change.isDelete ? .absent : .file(change.fileNumber)
         let isKept = volumes[id]?.disks.values.contains { $0[key].content == promised } == true
-        if content == promised && !isKept || disks(having: key, of: id).isEmpty {
+        if (content == promised && !isKept) || disks(having: key, of: id).isEmpty {
             release(key, of: id)
         }
     }
@@ -182,13 +182,13 @@ final class Ledger {
             return change.isDelete
                 ? content == .absent
                 : content == .file(change.fileNumber)
-                    || content == .absent && mayHaveExpired(change)
+                    || (content == .absent && mayHaveExpired(change))
         } ?? false
     }
 
     /// Whether a change that failed or overlapped has left a second version that may be current.
     func hasSeveralVersions(_ number: Int, of id: VolumeID) -> Bool {
-        key(number, of: id)?.candidates.count(where: \.hasEffect) ?? 0 > 1
+        (key(number, of: id)?.candidates.count(where: \.hasEffect) ?? 0) > 1
     }
 
     func record(_ key: Int, on disk: DiskNumber, of id: VolumeID) -> Record? {

@@ -168,7 +168,7 @@ final class LossChecker {
     private func excuse(for loss: Ledger.Loss, of id: VolumeID, on machine: Machine) -> Excuse? {
         if !loss.wasHolder, loss.promise.lastFault != nil { return .unfinishedCopy }
         if let verified = machine.server?.permits[id]?.verifiedAt, loss.replacement == nil,
-            loss.promise.lastFault ?? -1 >= verified
+            (loss.promise.lastFault ?? -1) >= verified
         {
             return .faultAfterVerification
         }
@@ -199,7 +199,7 @@ final class LossChecker {
         forBase loss: Ledger.Loss, of id: VolumeID, on disk: Ledger.DiskNumber, _ verifiedAt: Ticks
     ) -> Excuse? {
         if !loss.wasHolder, loss.promise.lastFault != nil { return .shardsDeletedMeanwhile }
-        if loss.promise.lastFault ?? -1 >= verifiedAt { return .faultAfterVerification }
+        if (loss.promise.lastFault ?? -1) >= verifiedAt { return .faultAfterVerification }
         return excuse(for: loss.record, of: id, on: disk)
     }
 

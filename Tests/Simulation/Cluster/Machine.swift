@@ -117,7 +117,7 @@ final class Machine: @unchecked Sendable {
     func place(_ id: VolumeID, bytes: UInt64 = 0, diskType: String? = nil) -> Bool {
         world.oracle.volumes[id]?.beforeRebuild[number] = nil
         let fitting = directories.indices.filter {
-            diskType ?? directories[$0].diskType == directories[$0].diskType
+            (diskType ?? directories[$0].diskType) == directories[$0].diskType
         }
         if fitting.isEmpty {
             world.fail(17, "\(address.host) gets volume \(id), but has no disk of its type")

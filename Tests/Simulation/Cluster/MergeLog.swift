@@ -99,7 +99,7 @@ final class MergeLog {
                 continue
             }
             if right.allSatisfy(\.isIncomplete),
-                wrong.contains(where: { $0.rolledBackAt ?? -1 >= began && !$0.isIncomplete })
+                wrong.contains(where: { ($0.rolledBackAt ?? -1) >= began && !$0.isIncomplete })
             {
                 return .lostRange
             }
@@ -107,7 +107,7 @@ final class MergeLog {
                 continue
             }
             if right.contains(where: { $0.times[key] == nil }),
-                right.allSatisfy({ $0.times[key] ?? .min <= won })
+                right.allSatisfy({ ($0.times[key] ?? .min) <= won })
             {
                 let isShown = merge.usesEpochs && merge.participants.allSatisfy(\.isMember)
                 if isShown { continue }

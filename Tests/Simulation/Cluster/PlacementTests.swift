@@ -38,7 +38,7 @@ import Testing
             let files = try machine.directories.flatMap { try machine.disk.list($0.path) }
             let hasFailed = world.leader?.scheduler.ended.contains { $0.state != .done }
             try world.expect(
-                crashes || hasFailed == false && !files.contains { $0.contains(".displaced") },
+                crashes || (hasFailed == false && !files.contains { $0.contains(".displaced") }),
                 "clean moves")
         }
     }

@@ -68,7 +68,8 @@ extension World {
         guard plant != nil, let base = status.base else { return status.base }
         let isRetired = register.catalog[id]?.encodings.retired.contains(base.id) == true
         let isHidden =
-            plant == .fenceReply && status.phase == .fenced || plant == .retiredBase && isRetired
+            (plant == .fenceReply && status.phase == .fenced)
+            || (plant == .retiredBase && isRetired)
         return isHidden ? nil : base
     }
 

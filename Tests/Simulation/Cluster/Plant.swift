@@ -371,7 +371,7 @@ extension World {
             replica.state.withLock { $0.partialKeys = keys }
         }
         let followsRule = leader?.scheduler.running[directive.volume]?.followsRule == true
-        if plant == .verification || plant == .ruleVerification && followsRule,
+        if plant == .verification || (plant == .ruleVerification && followsRule),
             case .heal(let peers, _) = directive.action
         {
             directive.action = .heal(from: peers, readsAll: false)
@@ -409,7 +409,7 @@ extension World {
             timeline.spawn { _ = try? await host?.perform(reverse) }
             timeline.after(20 * millisecond) { self.touch(directive.volume) }
         }
-        let isSkipped = plant == .reconciling || plant == .merge && plan.rule == .merge
+        let isSkipped = plant == .reconciling || (plant == .merge && plan.rule == .merge)
         return isSkipped ? reply : nil
     }
 

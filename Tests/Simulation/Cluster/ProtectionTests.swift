@@ -173,7 +173,7 @@ import Testing
             let text =
                 "10+4 shards give up surviving the loss of a host: use -shards=4+2, or add hosts with room"
             try world.expect(job.remark == (givesUp ? text : ""), "another remark: \(job.remark)")
-            try world.expect(ofRule ?? "" == job.remark, "the same warning for a rule")
+            try world.expect((ofRule ?? "") == job.remark, "the same warning for a rule")
             try world.expect(world.health(of: id)?.set.hasGivenUpHost == givesUp, "status to agree")
         }
     }

@@ -148,7 +148,7 @@ final class RuleOperator: @unchecked Sendable {
             world.shards.basesInUse(of: id).allSatisfy({
                 $0.kind == .shards && rule.tierAfterSeconds != nil
             }),
-            holders.contains(where: { $0.server?.volumes[id]?.info.files ?? 0 > 0 })
+            holders.contains(where: { ($0.server?.volumes[id]?.info.files ?? 0) > 0 })
         else { return nil }
         let isDamaged = world.health(of: id)?.has(.damaged) == true
         let isListed = report(of: id).obstacle != nil

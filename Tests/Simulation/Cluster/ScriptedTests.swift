@@ -147,7 +147,8 @@ import Testing
                 }
                 wasHealthy = wasHealthy || health.isHealthy
                 hasAwaited =
-                    hasAwaited || health.compatibilityCause == .fingerprints && health.set.isActive
+                    hasAwaited
+                    || (health.compatibilityCause == .fingerprints && health.set.isActive)
                 return health.has(.diverged)
             }
             try world.expect(hasAwaited, "active members without fingerprints")

@@ -129,7 +129,7 @@ final class ShardChecker {
             guard let encoding = file.intact, !self[id].intact(encoding).contains(file.id.number)
             else { continue }
             let isUsed = basesInUse(of: id).contains(encoding)
-            if permit.isForced || faults[file.id] ?? -1 >= permit.verifiedAt ?? .max {
+            if permit.isForced || (faults[file.id] ?? -1) >= (permit.verifiedAt ?? .max) {
                 if !permit.isForced {
                     excuseKeys(in: encoding, of: id, by: .faultAfterVerification)
                 }
@@ -166,7 +166,9 @@ final class ShardChecker {
         let intact = self[id].intact(encoding)
         for number in 0..<encoding.shardCount where !intact.contains(number) {
             let shard = ShardID(volume: id, encoding: encoding.id, number: number)
-            guard faults[shard] ?? -1 < leader.shardVerifications[shard] ?? .max else { continue }
+            guard (faults[shard] ?? -1) < (leader.shardVerifications[shard] ?? .max) else {
+                continue
+            }
             world.fail(9, "the leader relies on \(shard), which is not intact")
         }
     }
@@ -201,7 +203,7 @@ final class ShardChecker {
             guard let base = machine.base(of: id)?.id,
                 row.encodings.retired.contains(base) || row.encodings[base]?.isReady == false,
                 // Only epochs notice a restored disk before it serves.
-                row.mode == .epochs || history.lastRollback < retirements[base] ?? .max
+                row.mode == .epochs || history.lastRollback < (retirements[base] ?? .max)
             else { continue }
             world.fail(
                 9, "the base of member \(machine.address.host) is not ready: \(world.describe(id))")
@@ -231,7 +233,7 @@ final class ShardChecker {
     func checkHealthy(_ set: ReplicaSet, _ leader: Leader) {
         for base in basesInUse(of: set.id) {
             let reachable = self[set.id].files.filter { file in
-                file.id.encoding == base.id && file.intact ?? base == base
+                file.id.encoding == base.id && (file.intact ?? base) == base
                     && leader.connections.contains { $0.machine === file.machine }
             }
             let isComplete = (0..<base.shardCount).allSatisfy { number in
@@ -272,7 +274,8 @@ final class ShardChecker {
         else { return "it does not have one intact copy of each shard" }
         let domains = used.map { $0.machine.name(of: row.encodings.domain) }
         guard
-            domains.allSatisfy({ name in domains.count { $0 == name } <= base.ratio?.parity ?? 0 }),
+            domains.allSatisfy({ name in domains.count { $0 == name } <= (base.ratio?.parity ?? 0) }
+            ),
             !used.contains(where: isLeaving)
         else { return "its shards are not where they should be" }
         return nil

@@ -64,7 +64,7 @@ struct ShardNetwork: ShardEnvironment {
     ) throws {
         let id = name.id
         let machine = server.machine
-        guard !machine.has(id), server.absences[id] ?? .expired == .expired else {
+        guard !machine.has(id), (server.absences[id] ?? .expired) == .expired else {
             throw NeedleError.exists(id)
         }
         machine.place(id)
@@ -84,7 +84,7 @@ struct ShardNetwork: ShardEnvironment {
     /// Throws unless a request to a node and its reply arrive in time.
     private func exchange(with node: Int, within limit: Ticks) throws(StepError) {
         guard server.isAlive, world.isOpen(from: node, to: server.machine.number),
-            world.latency(from: server.machine.number, to: node) ?? .max < limit
+            (world.latency(from: server.machine.number, to: node) ?? .max) < limit
         else { throw StepError(.unreachable, "no connection") }
     }
 

@@ -41,7 +41,7 @@ final class Timeline: TaskExecutor, @unchecked Sendable {
         }
 
         func precedes(_ other: Event) -> Bool {
-            time < other.time || time == other.time && order < other.order
+            time < other.time || (time == other.time && order < other.order)
         }
     }
 

@@ -85,7 +85,7 @@ extension World {
     /// Does the next thing that leads to a step; `false` if the volume does not lend itself to that.
     private func provoke(_ step: StepKind, _ id: VolumeID, _ leader: Leader) -> Bool {
         if step == .create { return createVolume(limit: 24) }
-        if step == .seal || step == .extract && chance(50) {
+        if step == .seal || (step == .extract && chance(50)) {
             erasure.provokeConversion()
             return true
         }

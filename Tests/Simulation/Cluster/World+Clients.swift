@@ -30,7 +30,7 @@ struct ClientChange: Change {
     ) {
         let own = Content.file(operation.fileNumber)
         let condition = expected.map { expected -> NeedleCondition in
-            { Content($0) == expected || isRepeated && Content($0) == own }
+            { Content($0) == expected || (isRepeated && Content($0) == own) }
         }
         server.apply(operation, to: volume, condition: condition, completion)
     }

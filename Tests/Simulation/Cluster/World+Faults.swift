@@ -59,7 +59,8 @@ extension World {
             hasErasure || !Disturbance.erasure.contains($0)
         }.filter {
             $0 == .move
-                || chance(share) && (hasOperatorFaults || !Disturbance.operatorFaults.contains($0))
+                || (chance(share)
+                    && (hasOperatorFaults || !Disturbance.operatorFaults.contains($0)))
         }
         disturbances =
             plant?.disturbances ?? chosen.flatMap { Array(repeating: $0, count: $0.weight) }
@@ -98,7 +99,7 @@ extension World {
             if isRequest { sendRequests(to: id) }
             guard isFault, let disturbance = pick(from: disturbances) else { return }
             let isCommon = ["reconfigure", "notify", "record"].contains(steps(of: id).first)
-            guard !isCommon || now > lastDisturbance + 300 * millisecond && chance(35) else {
+            guard !isCommon || (now > lastDisturbance + 300 * millisecond && chance(35)) else {
                 return
             }
             disturb(disturbance, id, on: chance(60) ? machine : nil)
@@ -119,7 +120,7 @@ extension World {
         let holders = machines.filter { machine in
             machine.has(id) || shardFiles.contains { $0.machine === machine }
         }
-        let isElsewhere = holders.isEmpty || !isAimed && chance(15)
+        let isElsewhere = holders.isEmpty || (!isAimed && chance(15))
         guard let machine = target ?? pick(from: isElsewhere ? machines : holders) else {
             return false
         }
@@ -281,12 +282,12 @@ extension World {
                     shards[id].intact($0, without: machine).count < $0.dataShards
                 }
             if only == nil, losesBase { return true }
-            guard only ?? id == id, let row = oracle.volumes[id]?.row, row.mode == .epochs,
+            guard (only ?? id) == id, let row = oracle.volumes[id]?.row, row.mode == .epochs,
                 row[machine.directory] == .member
             else { return false }
             return soundMembers(of: id).count < row.members.count
         }
-        return !isSecond || plant == nil && chance(10)
+        return !isSecond || (plant == nil && chance(10))
     }
 
     /// Leaves the machine stopped, if it was possible.

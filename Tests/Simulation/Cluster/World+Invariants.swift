@@ -40,7 +40,7 @@ extension World {
 
     /// The disk of a machine has gone back in time, wholly or in part.
     func noteRollback(of machine: Machine, only: VolumeID? = nil) {
-        for id in oracle.ids where only ?? id == id {
+        for id in oracle.ids where (only ?? id) == id {
             guard let history = oracle.volumes[id],
                 machine.has(id) || history.row?[machine.directory] != nil
             else { continue }
@@ -117,7 +117,8 @@ extension World {
                 guard let status = machine.server?.status(id) else { continue }
                 let isReconciled =
                     row.mode == .single
-                    || status.epoch == row.memberEpoch && [.fenced, .active].contains(status.phase)
+                    || (status.epoch == row.memberEpoch
+                        && [.fenced, .active].contains(status.phase))
                 if isReconciled { history.rolledBack.remove(machine.directory) }
             }
         }
@@ -169,7 +170,7 @@ extension World {
         losses.ledger.acknowledge(change)
         for other in oracle.operations
         where other.volume == change.volume && other.key == change.key
-            && other.unorderedAt ?? -1 >= change.began && other.ended < change.began
+            && (other.unorderedAt ?? -1) >= change.began && other.ended < change.began
         {
             admitUnordered(other)
         }
@@ -205,7 +206,7 @@ extension World {
         // A change that it admitted while it was alone may end after it has learned better.
         let wasAlone = server.status(id).map { $0.phase == .single || $0.hasUnreplicatedChanges }
         return history.row?[directory] == nil
-            || history.rolledBack.contains(directory) && wasAlone == true
+            || (history.rolledBack.contains(directory) && wasAlone == true)
     }
 
     // MARK: 1 and 2: every member has every acknowledged change
@@ -264,7 +265,7 @@ extension World {
         else { return }
         for (key, content) in contents.enumerated() {
             guard case .file(let number) = oracle.visible(content, in: history),
-                history.keys[key].damagedAt ?? 0 < verifiedAt
+                (history.keys[key].damagedAt ?? 0) < verifiedAt
             else { continue }
             let others = staying.compactMap { $0?[key] }
             // Only a later change explains why an unlisted replica's file is on no member.
@@ -283,7 +284,7 @@ extension World {
             }
             if !isUnique, let base = server.readings[id]?.places[key]?.encoding,
                 history.keys[key].forfeitedBases.contains(base.id),
-                tier?.bucket.denials[base.id] ?? -1 >= verifiedAt
+                (tier?.bucket.denials[base.id] ?? -1) >= verifiedAt
             {
                 apply(.deniedObject, toKey: key, of: id)
                 continue
@@ -334,7 +335,8 @@ extension World {
                 continue
             }
             // A tombstone's entry has the place of its file, so it may lie anywhere after that.
-            if end < before.end, before.tombstones.contains(key) || before.offsets[key] ?? 0 >= end
+            if end < before.end,
+                before.tombstones.contains(key) || (before.offsets[key] ?? 0) >= end
             {
                 apply(.damagedTail, toKey: key, of: id)
                 continue
@@ -413,7 +415,7 @@ extension World {
         guard named.count > 1, let since = oracle.volumes[id]?.refusedSince,
             let machine = named.first(where: { $0.hasWrongKey && $0.wrongKey.since <= since }),
             now > max(since, lastDisturbance, network.calmAt) + 10 * second,
-            named.allSatisfy({ $0.server?.frozenUntil ?? 0 < since })
+            named.allSatisfy({ ($0.server?.frozenUntil ?? 0) < since })
         else { return }
         fail(5, "volume \(id) is healthy, although \(machine.address.host) refuses every change")
     }

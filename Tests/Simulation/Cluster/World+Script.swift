@@ -81,7 +81,7 @@ extension World {
     /// Waits until a volume is whole, equal and healthy on these servers, without an operator.
     func waitForOrder(_ id: VolumeID, on numbers: [Int]? = nil, line: Int = #line) throws {
         try wait(for: "the volume to be in order on \(numbers ?? [])", line: line) {
-            numbers ?? holders(of: id) == holders(of: id) && problem(of: id) == nil
+            (numbers ?? holders(of: id)) == holders(of: id) && problem(of: id) == nil
         }
     }
 

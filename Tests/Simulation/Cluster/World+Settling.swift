@@ -146,7 +146,7 @@ extension World {
         }
         let isDamaged =
             all.contains { $0.contains(.damaged) }
-            || history.hasGarbledKey && holders.contains { hasGarbledRecord(id, on: $0) }
+            || (history.hasGarbledKey && holders.contains { hasGarbledRecord(id, on: $0) })
         guard let set = ReplicaSet(id, in: leader.map),
             isHealthy(set, leader) != isDamaged || history.ttl > 0
         else { return "its health is wrong" }

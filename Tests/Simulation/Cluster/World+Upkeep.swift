@@ -22,11 +22,11 @@ extension World {
 
     /// Some runs scrub only after the faults, so that faults also meet damage that nobody knows of.
     func beginUpkeep() {
-        if plant == .audit || plant == nil && chance(35) {
+        if plant == .audit || (plant == nil && chance(35)) {
             settings.auditInterval = .seconds(pick(plant == nil ? 3...10 : 1...1))
         }
-        scrubsAmongFaults = plant == .repair || plant == nil && chance(50)
-        if plant == .undelete || plant == nil && chance(50) {
+        scrubsAmongFaults = plant == .repair || (plant == nil && chance(50))
+        if plant == .undelete || (plant == nil && chance(50)) {
             timeline.after(second) { self.undeleteRepeatedly() }
         }
     }

@@ -182,7 +182,9 @@ struct VolumeHistory: Sendable {
         guard kept.count == numbers.count - oldest else { return nil }
         var expendable: [(number: Int, file: String?)] = []
         let sparedIndex = spared.flatMap { spared in
-            numbers.indices.first { numbers[$0] >= spared && backups[$0]?.first ?? .max <= spared }
+            numbers.indices.first {
+                numbers[$0] >= spared && (backups[$0]?.first ?? .max) <= spared
+            }
         }
         // The deletion of a volume does not make up for what its last backup lacks.
         let isWhole = kept.compactMap(\.content).last?.isWhole ?? true

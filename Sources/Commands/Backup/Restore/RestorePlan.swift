@@ -10,6 +10,7 @@ struct RestorePlan {
     private(set) var backups: [VolumeBackup]
     /// The volumes that the restore is going to create.
     private var absent: [VolumeID: ArrivingVolume] = [:]
+    /// The size of the volumes to create, and of those among them that have begun.
     private var totalBytes: UInt64 = 0, begunBytes: UInt64 = 0
     private var forecast = RoomForecast()
     private let run: RestoreRun
@@ -34,11 +35,13 @@ struct RestorePlan {
             guard let row = try await run.target.volume(backup.volume) else { return true }
             return !row.hasMembers && !row.mayHaveNewerFiles(run.options)
         } catch {
-            // The volume's own restore meets the failure again, and reports it.
+            // The error is ignored, because the restore of this volume will meet it again, and
+            // report it.
             return false
         }
     }
 
+    /// Asks the leader whether the absent volumes fit, after applying `change` to each.
     private func ask(_ change: (inout ArrivingVolume) -> Void = { _ in }) async throws
         -> RoomForecast
     {
@@ -47,7 +50,10 @@ struct RestorePlan {
         return try await run.target.forecastRoom(for: volumes) ?? RoomForecast()
     }
 
-    /// Only a scan finds a volume's age, so that is left out unless the outcome depends on it.
+    /// Gets the leader's estimate, and puts the volumes with steps first.
+    ///
+    /// Finding a volume's age takes a scan, so that is done only if the volumes would not fit
+    /// without their rules' steps.
     private mutating func estimate() async throws {
         forecast = try await ask()
         if !forecast.shortage.isEmpty { try await estimateWithAges() }
@@ -70,9 +76,10 @@ struct RestorePlan {
         forecast = try await ask()
     }
 
-    /// Says which rules the cluster lacks and whether the volumes fit, and throws if they cannot.
+    /// Says which rules the cluster lacks and whether the volumes fit, and throws if they certainly
+    /// do not.
     ///
-    /// Only an operator applies the saved rules, because they may start jobs.
+    /// The restore does not apply the saved rules itself, because they may start jobs.
     func check(missingRules: [CollectionRule]) throws {
         let console = run.reader.directory.console
         let warning = forecast.warning(about: run.target.name)
@@ -93,7 +100,7 @@ struct RestorePlan {
         throw ClientFailure("\(text). Nothing was restored; -partial restores the volumes that fit")
     }
 
-    /// Notes that a volume's turn has come, and returns the size of it and the later ones.
+    /// Notes that a volume begins, and returns the size of all that had not begun, itself included.
     mutating func begin(_ id: VolumeID) -> UInt64 {
         defer { begunBytes &+= absent[id]?.bytes ?? 0 }
         return totalBytes &- begunBytes
@@ -112,6 +119,7 @@ extension ArrivingVolume {
         diskType = DiskTypeName.inner(options.diskType ?? backup.diskType)
     }
 
+    /// Describes a scanned volume, with its files and its age.
     init(_ volume: VerifiedVolume, _ options: RestoreOptions) {
         self.init(volume.backup, options)
         let now = WallClock.seconds

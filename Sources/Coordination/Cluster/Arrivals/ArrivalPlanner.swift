@@ -2,17 +2,21 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// Decides whether the copy of a volume may begin, or has to wait for room that steps will free.
+/// Decides whether the copy of a volume into the cluster may begin, or has to wait for room.
 ///
-/// A copy arrives as full replicas, and only a disk with room to spare can encode them. So a volume
-/// begins at once only while that room is left. Otherwise the earlier ones take their steps first.
+/// A step is a job that a rule starts: a move to another disk type, an encode or a tiering. A copy
+/// arrives as full replicas, and only a disk with room to spare can take its steps. So a volume
+/// begins at once only while that room is left. Otherwise it waits for earlier volumes to take
+/// their steps, which frees room.
 struct ArrivalPlanner<Map: ClusterMap> {
-    /// How many replicas of a volume a disk must have room for.
+    /// The room that a disk must have, as a multiple of the size of a replica.
     private enum Margin: UInt64, CaseIterable {
-        /// One more than the step needs, so that several steps can run beside the copies.
+        /// Room for one replica more than a step needs, so that several steps can run beside the
+        /// copies.
         case ample = 4
-        /// The replica, the reserve to vacuum it, and its shards with their reserve.
+        /// Room for the replica, the reserve to vacuum it, and its shards with their reserve.
         case forStep = 3
+        /// Room for the replica alone.
         case bare = 1
     }
 
@@ -23,11 +27,11 @@ struct ArrivalPlanner<Map: ClusterMap> {
     private let volume: ArrivingVolume
     private let settings: ArrivalSettings
     let destination: Destination
-    /// The other arrivals.
+    /// The other volumes that are arriving, or have recently arrived.
     private let entries: [ArrivalTable.Entry]
-    /// The room on the disks that would get the volume, less the size of the other arrivals.
+    /// The room on the servers that could get the volume, less the size of the other arrivals.
     ///
-    /// The claims of steps are left out, because the margins are for them.
+    /// The room that running steps have claimed is not deducted, because the margins cover it.
     private var rooms: [Room] = []
 
     private var now: Duration { planner.conditions.now }
@@ -45,6 +49,7 @@ struct ArrivalPlanner<Map: ClusterMap> {
         for entry in entries where entry.isRecent(at: now) { deduct(entry) }
     }
 
+    /// Deducts another arrival's size from the servers that have its replicas, or may get them.
     private mutating func deduct(_ entry: ArrivalTable.Entry) {
         let other = Destination(of: entry.volume, settings)
         let set = ReplicaSet(entry.volume.id, in: planner.map)
@@ -58,23 +63,26 @@ struct ArrivalPlanner<Map: ClusterMap> {
             let key = rooms[index].server.key
             let member = members.first { $0.server.key == key }
             guard member != nil || isUnplaced else { continue }
-            // A measurement may or may not include what has been written so far.
+            // The whole size is deducted, because the last heartbeat may not include what has been
+            // written.
             let claim = RoomClaim(
                 entry.volume.bytes, on: key, in: member?.directory, diskType: other.firstDiskType)
             rooms[index].take(member == nil ? claim.reserving(for: entry.volume.id) : claim)
         }
     }
 
-    /// Returns the servers that have room for a replica with a margin, if the volume can be placed on them.
+    /// Returns the servers that have room for a replica with a margin.
+    ///
+    /// The result is `nil` if they are too few, or in too few places, for the volume's replication.
     private func servers(with margin: Margin) -> [ConnectedServer]? {
-        // The steps of larger volumes need their room too.
+        // The margin uses the size of the largest arrival, whose step needs its room too.
         let largest = entries.map(\.volume.replicaSize).reduce(volume.replicaSize, max)
         let bytes = volume.replicaSize + (margin.rawValue - 1) * largest
-        // Shards need a free slot as well.
+        // A step needs a second free slot for the shards.
         let slots = margin == .bare ? 1 : 2
         let found = rooms.filter { room in
-            room.roomiest(needsSlot: true) { $0.freeSlots >= slots }?.space.usableBytes ?? 0
-                >= bytes
+            let disk = room.roomiest(needsSlot: true) { $0.freeSlots >= slots }
+            return (disk?.space.usableBytes ?? 0) >= bytes
         }.map(\.server)
         return canPlace(on: found) ? found : nil
     }
@@ -114,7 +122,8 @@ struct ArrivalPlanner<Map: ClusterMap> {
         guard servers(with: .ample) == nil else { return nil }
         var delay = ArrivalReply(count: 0)
         let isArriving = entries.contains { $0.isHeld(at: now) && !$0.volume.isStalled }
-        // Other volumes' steps may never end, so only a copy that needs their room waits for them.
+        // Steps of unrelated volumes may never end, so only a copy that needs their room waits for
+        // them.
         let needsSteps =
             remainingBytes &+ volume.replicaSize
             > Spread.bytes(
@@ -130,11 +139,9 @@ struct ArrivalPlanner<Map: ClusterMap> {
         let blocked = planner.scheduler.blockedSteps.first
         let hasJustArrived = entries.contains { !$0.isHeld(at: now) && $0.isRecent(at: now) }
         // Heartbeats may not show yet what a step has freed, or that a copy makes an early move due.
-        if isArriving || hasStepJustEnded && blocked != nil
-            || (hasStepJustEnded || hasJustArrived) && servers(with: .bare) == nil
-        {
-            return delay
-        }
+        if isArriving { return delay }
+        if hasStepJustEnded, blocked != nil { return delay }
+        if hasStepJustEnded || hasJustArrived, servers(with: .bare) == nil { return delay }
         // The last room is kept for a blocked step, because without it the step could never run.
         guard needsSteps, servers(with: .forStep) == nil, let blocked else { return nil }
         delay.isBlocked = true
@@ -157,9 +164,11 @@ struct ArrivalPlanner<Map: ClusterMap> {
             && (expected.form != .plain || expected.obstacle != nil)
     }
 
+    /// Whether a step has ended so recently that heartbeats may not show the room that it has
+    /// freed.
     private var hasStepJustEnded: Bool {
         let since = now - RoomClaims.reportDelay
-        return planner.scheduler.ended.reversed().prefix { $0.endedAt ?? since > since }
+        return planner.scheduler.ended.reversed().prefix { ($0.endedAt ?? since) > since }
             .contains(where: \.kind.policy.isRuleStep)
     }
 }

@@ -3,7 +3,9 @@ import ReplicaControl
 
 /// The volumes that are being copied into the cluster, and those whose copy has recently ended.
 ///
-/// Copiers repeat their requests, so a new leader learns the table again.
+/// A copier is a mirror process or a restore. It holds each volume that it is writing, which keeps
+/// the leader from starting a rule's step. The table is not stored: copiers repeat their requests,
+/// so a new leader learns it again.
 struct ArrivalTable: Sendable {
     struct Entry: Sendable {
         var volume: ArrivingVolume
@@ -16,9 +18,10 @@ struct ArrivalTable: Sendable {
         func isRecent(at now: Duration) -> Bool { now < endsAt + RoomClaims.reportDelay }
     }
 
-    /// The maximum number of entries; the ones that have ended first make way.
+    /// The maximum number of entries; beyond it, the one that ends first is dropped.
     private static let limit = 2 * ArrivalRequest.volumeLimit
-    /// How long a step that is due may take to start while no other one runs.
+    /// How long an entry outlasts its copy while no step runs, so that its own step has time to
+    /// start.
     private static let stepDelay = Duration.seconds(60)
 
     private var byVolume: [VolumeID: Entry] = [:]
@@ -26,12 +29,12 @@ struct ArrivalTable: Sendable {
     private(set) var sourceBases: [VolumeID: BaseKind] = [:]
 
     var isEmpty: Bool { byVolume.isEmpty }
-    /// The entries, by the ids of their volumes.
+    /// The entries, sorted by volume id.
     var entries: [Entry] { byVolume.values.sorted { $0.volume.id < $1.volume.id } }
 
     subscript(id: VolumeID) -> Entry? { byVolume[id] }
 
-    /// Renews the copier's `volumes`, ends its other ones, and returns those.
+    /// Renews the copier's hold on `volumes`, ends its other holds, and returns the ids of those.
     mutating func hold(only volumes: [ArrivingVolume], for copier: UInt64, now: Duration)
         -> [VolumeID]
     {
@@ -44,6 +47,7 @@ struct ArrivalTable: Sendable {
         return ended
     }
 
+    /// Holds a volume for the length of a lease.
     mutating func hold(_ volume: ArrivingVolume, for copier: UInt64, now: Duration) {
         byVolume[volume.id] = Entry(
             volume: volume, copier: copier, endsAt: now + ArrivalRequest.lease)

@@ -2,12 +2,12 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// What the settings of a cluster make of the volumes that arrive in it.
+/// The rules, defaults and servers of a cluster that decide what becomes of an arriving volume.
 struct ArrivalSettings: Sendable {
     let rules: RuleTable
     let defaultReplication: ReplicaPlacement
     let scheduler: SchedulerSettings
-    /// The size from which ``SchedulerSettings/encodeAfter`` applies, by disk type.
+    /// By disk type, the size from which ``SchedulerSettings/encodeAfter`` applies to a volume.
     private(set) var fullSizes: [String: Double] = [:]
     /// The servers that take new data, by disk type.
     private(set) var servers: [String: [ConnectedServer]] = [:]
@@ -27,10 +27,12 @@ struct ArrivalSettings: Sendable {
     }
 }
 
-/// Where an arriving volume is created, and what ``LifeCycle`` will make of it at its age.
+/// Predicts where an arriving volume is created, and which steps ``LifeCycle`` will take at its
+/// age.
 ///
 /// A volume of unknown age is expected to take every step.
 struct Destination {
+    /// How the volume is stored after its steps.
     enum Form: Equatable {
         case plain
         case encoded(ShardRatio)
@@ -38,19 +40,22 @@ struct Destination {
     }
 
     let replication: ReplicaPlacement
-    /// The disk type on which the copy is written, and the one on which it stays.
-    let firstDiskType, diskType: String
+    /// The disk type on which the copy is written.
+    let firstDiskType: String
+    /// The disk type on which the volume stays.
+    let diskType: String
     private(set) var form = Form.plain
     /// Why a step that is due will not run, if the servers rule it out.
     private(set) var obstacle: String?
-    /// The disk type to which the volume moves early if its own fills, and whether it is tiered early.
+    /// The disk type to which the volume moves early if its own fills up.
     let overflowType: String?
+    /// Whether the volume is tiered early if its disk fills up.
     let overflowsToTier: Bool
 
     init(of volume: ArrivingVolume, _ settings: ArrivalSettings) {
         let rule = settings.rules.rule(for: volume.collection)
         func isDue(_ seconds: UInt64?) -> Bool {
-            seconds.map { $0 <= volume.ageSeconds ?? .max } ?? false
+            seconds.map { $0 <= (volume.ageSeconds ?? .max) } ?? false
         }
         let inherited = InheritedStep(from: volume.sourceBase, under: rule, settings.scheduler)
         replication = volume.replication ?? rule?.replication ?? settings.defaultReplication
@@ -75,13 +80,14 @@ struct Destination {
             return
         }
         let quiet = settings.scheduler.encodeAfter.map { UInt64($0.components.seconds) }
-        let isFull = Double(volume.bytes) >= settings.fullSizes[diskType] ?? .infinity
+        let isFull = Double(volume.bytes) >= (settings.fullSizes[diskType] ?? .infinity)
         let isEncodeDue =
             rule?.encodeAfter == nil ? isFull && isDue(quiet) : isDue(rule?.encodeAfterSeconds)
         guard isEncodeDue || inherited == .encode, rule?.moveTo ?? diskType == diskType else {
             return
         }
         let ratio = rule?.shards ?? settings.scheduler.encodeRatio
+        // No server may hold more shards than the parity can replace.
         let needed = (ratio.total + ratio.parity - 1) / ratio.parity
         let footprint = Footprint(bytes: volume.liveBytes, files: volume.files)
         if servers.count < needed {
@@ -94,6 +100,7 @@ struct Destination {
         }
     }
 
+    /// Whether the volume will be moved, encoded or tiered after it has arrived.
     var hasStep: Bool { form != .plain || firstDiskType != diskType }
 }
 

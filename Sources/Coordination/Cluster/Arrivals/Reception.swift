@@ -1,7 +1,7 @@
 package import Model
 package import ReplicaControl
 
-/// A leader's part in every copy of whole volumes into its cluster, by a mirror or by a restore.
+/// The leader's part in copying whole volumes into its cluster, by a mirror or by a restore.
 ///
 /// It says beforehand whether the volumes fit, when each may begin, and where it should be created.
 package struct Reception: Sendable {
@@ -13,6 +13,8 @@ package struct Reception: Sendable {
         self.defaultReplication = defaultReplication
     }
 
+    /// Estimates whether the volumes fit.
+    ///
     /// Throws while the leader waits for its servers, because their room is not known yet.
     package func forecast(_ volumes: [ArrivingVolume]) throws(StepError) -> RoomForecast {
         let forecaster = try environment.withState { scheduler, map, conditions in
@@ -33,6 +35,8 @@ package struct Reception: Sendable {
             planner, for: volumes, ArrivalSettings(planner, defaultReplication: defaultReplication))
     }
 
+    /// Renews a copier's holds, and admits as many of the volumes that it wants as there is room
+    /// for.
     package func admit(_ request: ArrivalRequest) throws(StepError) -> ArrivalReply {
         let admission = try environment.withState { scheduler, map, conditions in
             admit(request, &scheduler, map, conditions)

@@ -2,9 +2,10 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// Estimates whether arriving volumes fit once they have taken their steps.
+/// Estimates whether arriving volumes fit once the rules have moved, encoded or tiered them.
 ///
-/// It is made from the leader's state, and computes without that state's lock.
+/// The initializer copies what it needs of the leader's state, so that ``forecast()`` runs without
+/// that state's lock.
 struct RoomForecaster: Sendable {
     /// What a server has left on one disk type.
     private struct Place {
@@ -12,19 +13,22 @@ struct RoomForecaster: Sendable {
         var bytes: UInt64
         /// `nil` if the server adds slots as it needs them.
         var slots: Int?
-        /// For each file system whose `-minFreeSpace` grows with its volumes, the room kept so far.
+        /// The current ``VacuumReserve/replica`` of each file system whose reserve grows with its
+        /// volumes.
         let reserves: [UInt64]
     }
 
-    /// What volumes need on one disk type.
+    /// The room that all arriving volumes need on one disk type.
     private struct Need {
         var bytes = 0.0, slots = 0.0
-        /// The size of one replica of all plain volumes, by their setting.
+        /// The total size of the plain volumes, counting one replica of each, by replication
+        /// setting.
         var plain: [ReplicaPlacement: Double] = [:]
-        /// The largest volume that arrives here, and its setting.
+        /// The largest volume that arrives here, and its replication setting.
         var largest: (volume: ArrivingVolume, replication: ReplicaPlacement)?
-        /// The most that a volume takes only until its step has run.
+        /// The size of the largest volume's full replicas, among those that a step will replace.
         var transit = 0.0
+        /// Why a step will not run for one of the volumes.
         var obstacle: String?
     }
 
@@ -53,7 +57,8 @@ struct RoomForecaster: Sendable {
                     reserves: reserves)
             }
         }
-        // A volume that is partly here, or has yet to take its step, counts with its final size only.
+        // A volume that is partly here, or has yet to take its step, counts with its final size.
+        // The room of its present replicas is therefore added back.
         let ids = Set(listed.map(\.id))
         volumes += planner.scheduler.arrivals.entries.map(\.volume).filter {
             !ids.contains($0.id) && ReplicaSet($0.id, in: map)?.isEncoded == false
@@ -75,7 +80,8 @@ struct RoomForecaster: Sendable {
             destination.form == .plain
                 && (destination.overflowType != nil || destination.overflowsToTier)
         }
-        // Volumes that would leave a filling disk early get the room that the others leave.
+        // Volumes that can leave a filling disk early come last, and get the room that the others
+        // leave.
         for (volume, destination) in all.filter({ !canOverflow($0.destination) })
             + all.filter({ canOverflow($0.destination) })
         {
@@ -83,7 +89,7 @@ struct RoomForecaster: Sendable {
             var type = destination.diskType
             var form = destination.form
             let size = Double(volume.replicaSize) * Double(destination.replication.copies)
-            func isFull() -> Bool { (needs[type]?.bytes ?? 0) + size > available[type] ?? 0 }
+            func isFull() -> Bool { (needs[type]?.bytes ?? 0) + size > (available[type] ?? 0) }
             if canOverflow(destination) {
                 if isFull() { type = destination.overflowType ?? type }
                 if isFull(), destination.overflowsToTier { form = .tiered }
@@ -100,6 +106,7 @@ struct RoomForecaster: Sendable {
         return forecast
     }
 
+    /// Adds the room that one volume needs in its final form.
     private static func add(
         _ volume: ArrivingVolume, as form: Destination.Form, _ destination: Destination,
         to need: inout Need
@@ -119,12 +126,14 @@ struct RoomForecaster: Sendable {
         case .tiered: need.bytes += Double(compacted.thin) * Double(copies)
         }
         if form != .plain { need.transit = max(need.transit, arriving) }
-        if volume.replicaSize >= need.largest?.volume.replicaSize ?? 0 {
+        if volume.replicaSize >= (need.largest?.volume.replicaSize ?? 0) {
             need.largest = (volume, destination.replication)
         }
         need.obstacle = need.obstacle ?? destination.obstacle
     }
 
+    /// Returns the first reason why the servers of one disk type cannot meet a need, or `nil` if
+    /// they can.
     private func shortage(of need: Need, on places: [Place]) -> (text: String, isCertain: Bool)? {
         guard let (largest, setting) = need.largest else { return nil }
         func size(_ bytes: Double) -> String { Quantity.size(UInt64(min(bytes, 0x1p62))) }

@@ -2,18 +2,24 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Gives the replicas of a complete copy the age of their original, by which the rules take their steps.
+/// Gives the replicas of a completely copied volume the age of their original.
+///
+/// A copy's records are new, so the rules would otherwise treat an old volume as young, and delay
+/// its encoding or tiering.
 struct AgeCopy: Sendable {
     let source: SiteReplica
     let targets: [SiteReplica]
-    /// How far the clock of the targets' leader is ahead of the source's, in seconds.
+    /// How many seconds the target site's clock is ahead of the source site's, or 0 if it is
+    /// behind.
     ///
-    /// A source whose clock is ahead may have jumped there, so that difference makes no volume older.
+    /// A source whose clock is ahead may have jumped there, so that difference must not make a
+    /// volume older.
     private let lead: UInt64
 
     /// Returns `nil` if no target is known to be younger than the source.
     ///
-    /// An earlier release does not list its ages. Such a source is asked only if `mayAsk`.
+    /// A server of release 0.5 does not list the time of its last upload. It is asked for that only
+    /// if `mayAsk`.
     init?(
         from source: SiteReplica, of sourceSite: TimedOverview, to targets: [SiteReplica],
         of targetSite: TimedOverview, mayAsk: Bool
@@ -24,7 +30,7 @@ struct AgeCopy: Sendable {
         let latest =
             (source.entry.lastWrite ?? 0) &+ lead &+ UInt64(Verdict.tolerance.components.seconds)
         self.source = source
-        self.targets = targets.filter { $0.entry.lastWrite ?? 0 > latest }
+        self.targets = targets.filter { ($0.entry.lastWrite ?? 0) > latest }
         self.lead = lead
         if self.targets.isEmpty || source.entry.lastWrite == 0 { return nil }
     }
@@ -46,7 +52,7 @@ struct AgeCopy: Sendable {
     }
 }
 
-/// Runs the ``AgeCopy`` of each volume beside the rounds, because no lag depends on an age.
+/// Runs each volume's ``AgeCopy`` in the background, because the lag does not depend on ages.
 final class AgeCopier: Sendable {
     /// The maximum number of copies under way.
     private static let limit = 4
@@ -76,7 +82,8 @@ final class AgeCopier: Sendable {
     }
 
     private func run(_ copy: AgeCopy) async {
-        // After a longer failure, the server's return brings the volume back into the rounds.
+        // A failure is dropped. When the server returns, the rounds look at the volume again and
+        // queue a new copy.
         try? await environment.retrying(for: SiteRoles.patience, if: { $0.kind == .unreachable }) {
             () throws(StepError) in try await copy.run()
         }

@@ -2,7 +2,10 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Lets the volumes that a standby lacks begin as its leader admits them, without delaying a round.
+/// Asks the standby's leader when each volume that the standby lacks may begin to be copied.
+///
+/// The leader admits volumes as it has room for them. It holds those under way, which means that it
+/// does not encode, move or tier them yet. The gate asks in the background, so it delays no round.
 final class CopyGate: Sendable {
     /// A volume of which the standby has yet to get a complete copy.
     struct Candidate: Sendable {
@@ -11,20 +14,24 @@ final class CopyGate: Sendable {
         var hasBegun: Bool
         /// Whether its attempts keep failing, so that the others go first.
         var isFailing = false
-        /// Whether it would begin now; one that would not gives its admission back.
+        /// Whether the copy would begin now if admitted; a volume that is not ready loses its
+        /// admission.
         var isReady = true
     }
 
-    /// The maximum number of volumes under way; it keeps all heavy tasks busy.
+    /// The maximum number of volumes under way, which is enough to keep all heavy ``VolumeTasks``
+    /// busy.
     private static let limit = 16
-    /// How often a hold is renewed, and how often the room is estimated again.
+    /// How often the holds are renewed.
     private static let renewalInterval = Duration.seconds(1)
+    /// How often the leader is asked whether the remaining volumes fit.
     private static let forecastInterval = Duration.seconds(30)
 
     private struct State {
         var admitted: Set<VolumeID> = []
         /// The volumes that the leader was last told to hold, and when.
         var told: (held: Set<VolumeID>, at: Duration) = ([], .zero)
+        /// The leader's last answer, if it has left a wanted volume waiting.
         var delay: ArrivalReply?
         var forecast = RoomForecast()
         var forecastAt: Duration?
@@ -46,7 +53,7 @@ final class CopyGate: Sendable {
 
     func isAdmitted(_ id: VolumeID) -> Bool { state.withLock { $0.admitted.contains(id) } }
 
-    /// What the copy lacks or waits for.
+    /// The problems to report: a lack of room, and the reason why the next volume waits.
     var problems: [MirrorFindings.Problem] {
         state.withLock { state in
             var all =
@@ -87,10 +94,12 @@ final class CopyGate: Sendable {
         }
     }
 
+    /// Returns the request that holds the volumes under way, and asks to begin the next ones.
     private func request(for candidates: [Candidate], _ state: State) -> ArrivalRequest {
         func isHeld(_ candidate: Candidate) -> Bool {
             candidate.hasBegun || state.admitted.contains(candidate.volume.id)
         }
+        // Failing volumes go last, and those with steps first, because they need the most room.
         func rank(_ candidate: Candidate) -> (Int, Int, VolumeID) {
             let id = candidate.volume.id
             return (candidate.isFailing ? 1 : 0, state.forecast.withSteps.contains(id) ? 0 : 1, id)
@@ -114,7 +123,8 @@ final class CopyGate: Sendable {
     {
         var request = request
         let now = environment.now
-        // The rounds report a leader that does not answer, and the next one asks again.
+        // An error is ignored, because the rounds report a leader that does not answer, and ask
+        // again.
         do throws(StepError) {
             if needsForecast {
                 let volumes = candidates.map(\.volume).sorted { $0.id < $1.id }

@@ -1,15 +1,20 @@
 import Model
 package import ReplicaControl
 
-/// The volumes that one site has and the other lacks, with the receiving leader's estimate of whether they fit.
+/// The volumes that one site has and the other lacks, with the receiving leader's estimate of
+/// whether they fit.
 package struct CopyPlan {
     private var volumes: [VolumeID: ArrivingVolume] = [:]
+    /// The size of the planned volumes that have not begun.
     private var remainingBytes: UInt64 = 0
+    /// The volumes that will be encoded, moved or tiered on arrival, and so go first.
     private var withSteps: Set<VolumeID> = []
     /// What the operator should know before the copy begins.
     private(set) var warning: String?
 
-    /// Plans for those of `ids` of which the target has less than half; both views must be current.
+    /// Plans the copy of those of `ids` of which the target has less than half.
+    ///
+    /// Both views must be up to date.
     init(
         _ ids: [VolumeID], from source: SiteView, _ sourceSite: SiteOverview, to target: SiteView,
         _ targetSite: SiteOverview
@@ -47,11 +52,12 @@ package struct CopyPlan {
     ) async throws(StepError) -> String? {
         let source = SiteView(primary, environment)
         let target = SiteView(standby, environment)
-        let sites = [try await source.describe().overview, try await target.describe().overview]
+        let sourceSite = try await source.describe().overview
+        let targetSite = try await target.describe().overview
         await source.pollServers()
         await target.pollServers()
         let plan = await CopyPlan(
-            source.volumes.sorted(), from: source, sites[0], to: target, sites[1])
+            source.volumes.sorted(), from: source, sourceSite, to: target, targetSite)
         return plan.warning
             ?? source.serverFailures.first.map { "cannot tell whether the copy fits: \($0)" }
     }
@@ -61,7 +67,8 @@ package struct CopyPlan {
         ids.filter(withSteps.contains) + ids.filter { !withSteps.contains($0) }
     }
 
-    /// Returns a planned volume whose turn has come, with the size of it and the later ones.
+    /// Takes a volume out of the plan, and returns it with the size of all that had not begun,
+    /// itself included.
     mutating func begin(_ id: VolumeID) -> (volume: ArrivingVolume, remainingBytes: UInt64)? {
         guard let volume = volumes.removeValue(forKey: id) else { return nil }
         defer { remainingBytes &-= volume.bytes }
@@ -70,7 +77,8 @@ package struct CopyPlan {
 }
 
 extension ArrivingVolume {
-    /// Describes a site's volume for the one that is to get a copy, unless it is deleted or empty.
+    /// Describes a volume that is to be copied from a site; returns `nil` if it is deleted or
+    /// empty.
     init?(_ id: VolumeID, on view: SiteView, _ site: SiteOverview) {
         let row: CatalogEntry
         switch view.holding(of: id, ignoringCopies: true) {

@@ -1,9 +1,16 @@
-/// Paces a command that copies one volume after the other by the admissions of the receiving leader.
+/// Makes a command that copies volumes one at a time wait until the receiving leader admits each.
+///
+/// The leader delays a volume while earlier ones still need room for their rules' steps, such as
+/// encoding. While a volume is copied, the pacer holds it, which keeps the leader from starting
+/// those steps too early.
 package struct ArrivalPacer: Sendable {
+    /// The time between two questions to the leader.
     private static let pause = Duration.milliseconds(250)
     /// The number of pauses between two renewals of a hold, and before a wait is reported.
     private static let renewalPauses = 8
-    /// The number of pauses for which a step may be blocked; it outlasts a failed step's first back-off.
+    /// The number of pauses for which a blocked step is awaited.
+    ///
+    /// This is longer than the first back-off of a failed step, so the step gets a second try.
     private static let blockedPauses = 360
     /// The number of questions in a row that may fail, as during an election.
     private static let failureLimit = 60
@@ -12,7 +19,9 @@ package struct ArrivalPacer: Sendable {
     private let cluster: any ArrivalAccess
     private let sleep: @Sendable (Duration) async throws(StepError) -> Void
     private let notice: @Sendable (String) -> Void
-    /// These counts go on from volume to volume, so that a lasting obstacle costs its wait only once.
+    /// The numbers of answers in a row that said "blocked", and of questions in a row that failed.
+    ///
+    /// They carry over from volume to volume, so that a lasting obstacle is awaited only once.
     private var blocked = 0, failures = 0
 
     /// Creates a pacer; `copier` is a random number, and `notice` tells the operator about a wait.
@@ -29,7 +38,8 @@ package struct ArrivalPacer: Sendable {
 
     /// Waits until the volume may begin, and throws if its room depends on a step that cannot run.
     ///
-    /// If the leader does not answer, the volume begins anyway, and its own calls will tell the cause.
+    /// If the leader does not answer, the volume begins anyway, and the calls of the copy report
+    /// the cause.
     package mutating func awaitAdmission(of volume: ArrivingVolume, remainingBytes: UInt64)
         async throws(StepError)
     {
@@ -57,7 +67,7 @@ package struct ArrivalPacer: Sendable {
         }
     }
 
-    /// Runs `body`, during which the leader starts no step of a rule for the volume.
+    /// Runs `body` while holding the volume, so that the leader does not encode, move or tier it.
     package func holding<Value, Failure>(
         _ volume: ArrivingVolume, _ body: () async throws(Failure) -> Value
     ) async throws(Failure) -> Value {
@@ -74,7 +84,7 @@ package struct ArrivalPacer: Sendable {
                 return .failure(error)
             }
         }
-        // If this call fails, the hold ends with its lease.
+        // An empty request releases the hold. If it fails, the hold ends when its lease does.
         _ = try? await cluster.admit(ArrivalRequest(copier: copier))
         return try result.get()
     }

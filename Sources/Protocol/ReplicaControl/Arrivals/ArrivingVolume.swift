@@ -26,18 +26,20 @@ package struct ArrivingVolume: Sendable, Hashable {
     }
 }
 
-/// A leader's estimate of whether some volumes fit into its cluster, once their steps have run.
+/// A leader's estimate of whether some volumes fit into its cluster, once its rules have encoded,
+/// moved or tiered them.
 package struct RoomForecast: Sendable, Hashable {
     /// The maximum number of volumes in one question.
     package static let volumeLimit = 100_000
 
-    /// What is lacking; empty if the volumes fit.
+    /// The text that says what is lacking; empty if the volumes fit.
     package var shortage = ""
     /// Whether the shortage remains even if the disks are filled without any reserve.
     package var isCertain = false
     /// The volumes that will be encoded, moved or tiered on arrival.
     ///
-    /// They should be copied first, because each needs more room on its way than in the end.
+    /// They should be copied first, because each needs more room during those steps than
+    /// afterwards.
     package var withSteps: Set<VolumeID> = []
 
     package init() {}
@@ -51,14 +53,16 @@ package struct RoomForecast: Sendable, Hashable {
 
 /// Tells a leader which volumes a copier is writing, and asks to begin further ones.
 package struct ArrivalRequest: Sendable {
-    /// How long a leader believes a request, unless the copier sends another.
+    /// How long a request stays in effect, unless the copier sends another.
     package static let lease = Duration.seconds(15)
     /// The maximum length of each list.
     package static let volumeLimit = 256
 
     /// A random id of the process that copies.
     package var copier: UInt64
-    /// The volumes that are being written, and so must take no step; the copier's others are complete.
+    /// The volumes that are being written, which the leader must not encode, move or tier yet.
+    ///
+    /// The leader takes any volume that the copier no longer lists for complete.
     package var held: [ArrivingVolume]
     /// The volumes to begin next, in order.
     package var wanted: [ArrivingVolume]
@@ -80,9 +84,10 @@ package struct ArrivalRequest: Sendable {
 package struct ArrivalReply: Sendable, Hashable {
     /// How many of the wanted volumes may begin; they count as held from now on.
     package var count: Int
-    /// Why the next one has to wait; empty if it only waits for other copies.
+    /// Why the next volume has to wait; empty if it only waits for other copies.
     package var delay = ""
-    /// Whether it waits for a step that cannot run, so that an operator may have to act.
+    /// Whether the next volume waits for a step that cannot run, so that an operator may have to
+    /// act.
     package var isBlocked = false
 
     package init(count: Int) { self.count = count }

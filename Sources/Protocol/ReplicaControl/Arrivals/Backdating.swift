@@ -4,7 +4,8 @@ package import Model
 package struct Backdating: Sendable, Hashable {
     package var volume: VolumeID
     package var openID: OpenID
-    /// The digest that the replica must still have, so that no later upload loses its date.
+    /// The digest that the replica must still have, so that a volume with a later upload keeps its
+    /// age.
     package var digest: ReplicaDigest
     /// The Unix second of the source volume's last upload.
     package var lastWrite: UInt64

@@ -1,6 +1,7 @@
 package import Model
 
-/// The free space of one data directory, by the measure that its server applies to new data.
+/// The free space of one data directory, as its server reports it to the leader for placing new
+/// data.
 package struct DirectoryRoom: Sendable, Hashable {
     /// The largest size that counts, so that sums cannot overflow.
     private static let limit: UInt64 = 1 << 52
@@ -15,9 +16,11 @@ package struct DirectoryRoom: Sendable, Hashable {
     package var isOpen: Bool
     /// See ``SpaceReport/isNearlyFull``.
     package var isNearlyFull = false
-    /// Whether shards that replace others may take the free bytes, even if the directory is full.
+    /// Whether shards that replace older ones may use the ``reserve``, even if the directory is
+    /// full.
     package var lendsReserve = false
-    /// What the default `-minFreeSpace` includes; `nil` if it does not grow with the volumes.
+    /// The part of the default `-minFreeSpace` that is kept for vacuums; `nil` if the minimum does
+    /// not grow with the volumes.
     package var reserve: VacuumReserve?
 
     package init(fileSystem: UInt32, freeBytes: UInt64, _ space: SpaceReport, isOpen: Bool) {

@@ -95,7 +95,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     package init(openID: OpenID) { self.openID = openID }
 
     /// Whether the replica has taken every acknowledged change, as far as it knows.
-    package var isCurrent: Bool { phase == .single || isWitness && phase != .compatibility }
+    package var isCurrent: Bool { phase == .single || (isWitness && phase != .compatibility) }
 }
 
 /// The reason why a server is not serving a volume that it has or had.

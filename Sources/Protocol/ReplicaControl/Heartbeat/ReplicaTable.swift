@@ -34,7 +34,7 @@ package struct ReplicaTable: Sendable, Equatable {
             count += (newValue == nil ? 0 : 1) - (old == nil ? 0 : 1)
             let key = newValue?.masterKey ?? 0
             pages[number].largestKey =
-                key >= old?.masterKey ?? 0
+                key >= (old?.masterKey ?? 0)
                 ? max(key, pages[number].largestKey)
                 : pages[number].entries.values.map(\.masterKey).max() ?? 0
         }

@@ -1,5 +1,6 @@
 /// The HTTP requests that volume servers have answered, since their start or in a period.
 package struct RequestCounts: Sendable, Equatable {
+    /// The number of ranges in ``latencies``, each twice as long as the one before.
     private static let rangeLimit = 25
     private static let firstRangeSeconds = 0.0001
 
@@ -21,7 +22,9 @@ package struct RequestCounts: Sendable, Equatable {
         combined(with: earlier) { $0 - min($0, $1) }
     }
 
-    /// Estimates the seconds within which a share of the requests began their response.
+    /// Estimates a quantile of the latency in seconds, such as the median for a `share` of 0.5.
+    ///
+    /// The result is `nil` if no request was timed.
     package func latency(ofShare share: Double) -> Double? {
         var rank = share * latencies.reduce(0) { $0 + Double($1) }
         for (range, count) in latencies.map({ Double($0) }).enumerated() where count > 0 {

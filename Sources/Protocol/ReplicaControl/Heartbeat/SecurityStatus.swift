@@ -4,7 +4,9 @@ package struct SecurityStatus: Sendable, Equatable {
     package let hasFailedReload: Bool
     /// Whether a certificate in use, or its CA, is about to expire.
     package let hasExpiringCertificate: Bool
-    /// Whether a limited token is valid from outside the white list; masters do not report it.
+    /// Whether the server accepts uploads with a limited token from outside its white list.
+    ///
+    /// Masters do not report this.
     package let takesPublicUploads: Bool
 
     package init(

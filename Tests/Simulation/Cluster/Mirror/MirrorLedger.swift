@@ -93,7 +93,7 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     private func allows(_ found: FileVersion?, in history: [FileVersion], asOf time: Ticks = .max)
         -> Bool
     {
-        guard let last = history.last(where: { !$0.isLost && $0.acknowledgedAt ?? .max < time })
+        guard let last = history.last(where: { !$0.isLost && ($0.acknowledgedAt ?? .max) < time })
         else { return true }
         // A change that has failed may take effect at any time.
         return history.contains {
@@ -186,15 +186,15 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
             }
             let new = history.filter(isNew)
             let old = history.filter { !isNew($0) }
-            let isShipped = old.allSatisfy { $0.acknowledgedAt ?? .max < syncedAt - 6 * second }
+            let isShipped = old.allSatisfy { ($0.acknowledgedAt ?? .max) < syncedAt - 6 * second }
             let last = old.last { $0.acknowledgedAt != nil }
             for found in contents(of: file, on: winner) {
                 // A vacuum may have dropped the tombstone that would have decided a conflict.
-                let keepsNew = allows(found, in: new) || !isShipped && allows(nil, in: new)
+                let keepsNew = allows(found, in: new) || (!isShipped && allows(nil, in: new))
                 let keepsOld =
                     allows(found, in: old) || old.contains { $0.isReleased && allows($0, in: old) }
-                    || !isShipped && allows(nil, in: old)
-                    || !new.isEmpty && last?.began ?? 0 < forcedAt
+                    || (!isShipped && allows(nil, in: old))
+                    || (!new.isEmpty && (last?.began ?? 0) < forcedAt)
                 if !keepsNew || !keepsOld {
                     mirror.fail(
                         5, "the primary has version \(found?.number ?? -1): \(describe(file))")

@@ -13,12 +13,12 @@ import Testing
     @Test func mirrorsHold() {
         let outcome = ClusterSimulationTests.runChosen(count: 24, .mirrored).1
         #expect(outcome.failures.map(\.seed) == [])
-        guard outcome.coverage.counts["seeds"] ?? 0 >= 24 else { return }
+        guard (outcome.coverage.counts["seeds"] ?? 0) >= 24 else { return }
         for name in [
             "copied deletes", "switchovers among faults", "disputes after a rollback",
             "resolved as copied", "followed advice to resolve", "followed advice to refill",
         ] {
-            #expect(outcome.coverage.counts[name] ?? 0 > 0, "\(name)")
+            #expect((outcome.coverage.counts[name] ?? 0) > 0, "\(name)")
         }
     }
 
@@ -122,7 +122,7 @@ import Testing
             for _ in 0..<20 {
                 try m.upload(to: m.a)
                 try m.run(for: 1100 * millisecond)
-                try m.expect(m.b.status?.lag?.ticks ?? .max < 3 * second)
+                try m.expect((m.b.status?.lag?.ticks ?? .max) < 3 * second)
             }
         }
     }

@@ -253,7 +253,7 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
             let statuses = sites.compactMap(\.status)
             if statuses.count == 2,
                 statuses.allSatisfy({
-                    $0.lag?.ticks ?? .max < world.now - start && $0.state.role != .fenced
+                    ($0.lag?.ticks ?? .max) < world.now - start && $0.state.role != .fenced
                 })
             {
                 break

@@ -63,7 +63,7 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
 
     private func travelTime() -> Ticks? {
         let isNoisy = world.now < noiseUntil
-        if world.now < cutUntil || isNoisy && world.chance(10) { return nil }
+        if world.now < cutUntil || (isNoisy && world.chance(10)) { return nil }
         return max(0, stallUntil - world.now) + world.pick(
             5...(isNoisy && world.chance(10) ? 7000 : 60)) * millisecond
     }

@@ -50,7 +50,7 @@ struct BucketClient: ObjectStore {
     func close() {}
 
     private func has(_ fault: SimulatedBucket.Fault, _ bucket: SimulatedBucket) -> Bool {
-        guard bucket.faults[fault] ?? 0 > world.now else { return false }
+        guard (bucket.faults[fault] ?? 0) > world.now else { return false }
         world.coverage.count("store: \(fault)")
         return true
     }

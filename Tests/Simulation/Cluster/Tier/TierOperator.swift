@@ -17,7 +17,7 @@ final class TierOperator: @unchecked Sendable {
     init(_ world: World) { self.world = world }
 
     func bucket(of machine: Machine) -> SimulatedBucket {
-        misdirected?.machine == machine.number && misdirected?.until ?? 0 > world.now
+        misdirected?.machine == machine.number && (misdirected?.until ?? 0) > world.now
             ? otherBucket : bucket
     }
 
@@ -73,7 +73,7 @@ final class TierOperator: @unchecked Sendable {
             let use = world.health(of: folder.volume).map { ObjectUse($0, leader.conditions) }
             let isUnused = use?.used.contains(folder.encoding) != true
             if use?.retired.contains(folder.encoding) == true
-                || world.plant == .unlistedObjects && isUnused
+                || (world.plant == .unlistedObjects && isUnused)
             {
                 delete(folder)
             }

@@ -35,8 +35,8 @@ import Testing
     @Test func tiersHold() {
         let outcome = ClusterSimulationTests.runChosen(count: 10, .tiered).1
         #expect(outcome.failures.map(\.seed) == [])
-        if outcome.coverage.counts["seeds"] ?? 0 >= 10 {
-            #expect(outcome.coverage.counts["pruned folders"] ?? 0 > 0)
+        if (outcome.coverage.counts["seeds"] ?? 0) >= 10 {
+            #expect((outcome.coverage.counts["pruned folders"] ?? 0) > 0)
         }
     }
 
