@@ -66,16 +66,14 @@ extension Heartbeat {
         let unlisted = unlistedVolumes(index, known)
         let updates = shardUpdates(after: known?.shards.volumes ?? [])
         let isShort = lists.reduce(unlisted.count + updates.count) { $0 + $1.count } <= most
-        func cut<Item>(_ list: [Item]) -> [ArraySlice<Item>] {
-            stride(from: 0, to: list.count, by: most).map { list[$0...].prefix(most) }
-        }
         let gone = Set(removed)
         var pieces: [Piece] = []
         if !isShort {
-            pieces = cut(updates).map(Piece.shards)
-            pieces += cut(added).map(Piece.added)
-            pieces += (cut(changed) + cut(index?.distinct ?? [])).map(Piece.changed)
-            pieces += cut(unlisted).map(Piece.unlisted)
+            pieces = updates.batches(of: most).map(Piece.shards)
+            pieces += added.batches(of: most).map(Piece.added)
+            pieces += changed.batches(of: most).map(Piece.changed)
+            pieces += (index?.distinct ?? []).batches(of: most).map(Piece.changed)
+            pieces += unlisted.batches(of: most).map(Piece.unlisted)
         }
         return (0..<(isShort ? 1 : pieces.count + 2)).lazy.map { [self, pieces] number in
             var part = self

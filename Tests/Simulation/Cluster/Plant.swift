@@ -263,7 +263,7 @@ extension World {
         status.base = plantedBase(status, of: id)
         // A heartbeat has the local size only with a base.
         if status.base == nil { status.localSize = 0 }
-        if plant == .storedGoal, register.catalog[id]?.encodings.domain ?? .server == .server {
+        if plant == .storedGoal, (register.catalog[id]?.encodings.domain ?? .server) == .server {
             status.goal = status.goal.map {
                 ProtectionGoal(.server, plainReplication: $0.plainReplication)
             }

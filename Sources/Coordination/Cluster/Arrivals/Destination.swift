@@ -61,7 +61,9 @@ struct Destination {
         replication = volume.replication ?? rule?.replication ?? settings.defaultReplication
         let copies = replication.copies
         let ownType = volume.diskType ?? rule?.diskType ?? ""
-        let moveTo = rule?.moveTo.flatMap { settings.servers[$0]?.count ?? 0 >= copies ? $0 : nil }
+        let moveTo = rule?.moveTo.flatMap {
+            (settings.servers[$0]?.count ?? 0) >= copies ? $0 : nil
+        }
         let isMoveDue = inherited == .encode || isDue(rule?.moveAfterSeconds)
         diskType = isMoveDue ? moveTo ?? ownType : ownType
         // An old volume skips the fast disks, which it would only pass through.
@@ -83,7 +85,7 @@ struct Destination {
         let isFull = Double(volume.bytes) >= (settings.fullSizes[diskType] ?? .infinity)
         let isEncodeDue =
             rule?.encodeAfter == nil ? isFull && isDue(quiet) : isDue(rule?.encodeAfterSeconds)
-        guard isEncodeDue || inherited == .encode, rule?.moveTo ?? diskType == diskType else {
+        guard isEncodeDue || inherited == .encode, (rule?.moveTo ?? diskType) == diskType else {
             return
         }
         let ratio = rule?.shards ?? settings.scheduler.encodeRatio
