@@ -82,7 +82,7 @@ def prepare(lab, files, step, is_young=False):
     lab.a.run("volume encode -force -shards=4+2" if step == "encode" else "volume tier", *volumes)
     lab.a.run(f"collection set pics {STEPS[step]}")
     for volume in volumes if is_young else []:
-        files.change(next(fid for fid in files.live() if fid.startswith(f"{volume},")), b"new")
+        files.change(next(fid for fid in files.live() if fid.startswith(f"{volume},")), os.urandom(FILE_SIZE))
     return volumes
 
 
