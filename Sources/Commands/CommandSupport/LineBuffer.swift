@@ -6,7 +6,7 @@ package struct LineBuffer {
 
     package init() {}
 
-    /// Adds a line, or with another `end`, a column of one.
+    /// Adds `text` and `end`; an `end` other than a newline, such as a tab, ends only a column.
     package mutating func add(_ text: String, endingWith end: Unicode.Scalar = "\n") {
         var text = text
         text.withUTF8 { unsafe bytes.append(contentsOf: $0) }
@@ -16,6 +16,7 @@ package struct LineBuffer {
 
     /// Prints the collected lines.
     package mutating func flush() {
+        // The last newline is dropped, because `Terminal.out` adds one.
         guard bytes.popLast() != nil else { return }
         Terminal.out(String(decoding: bytes, as: UTF8.self))
         bytes.removeAll(keepingCapacity: true)

@@ -49,17 +49,21 @@ enum Verdict {
         _ standby: KeyStates
     ) -> Bool {
         // Restored masters may assign a key again, so a record with another cookie is another file.
+        // A record whose cookie is unknown counts only if it is a delete.
         guard new.cookie.map({ $0 == old.cookie }) ?? new.isDeleted,
             let time = primary.time(of: new)
         else { return false }
-        // The copy of a file with a TTL keeps the time of its original, so the two times can be
-        // compared directly. Only a time that lay in the standby's future was not kept.
+        // A file has a TTL if `lastSecond` is above 0. Its copy keeps the append time of the
+        // original, so the two times can be compared directly. The exception is an original that
+        // was dated more than an hour ahead of the standby's clock.
         if old.lastSecond > 0,
             .nanoseconds(new.appendTime) + tolerance <= .nanoseconds(old.appendTime)
         {
             return false
         }
-        // Such a kept time can still lie a little in the future of a standby whose clock is slow.
+        // `time(of:)` is `nil` for a time that is missing, or more than a second ahead of the
+        // site's clock. A kept time can be that far ahead on a slow standby. It has passed the
+        // direct comparison above, so `new` counts as later.
         guard let copiedAt = standby.time(of: old) else {
             return old.lastSecond > 0 && old.appendTime > 0
         }

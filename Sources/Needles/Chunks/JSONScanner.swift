@@ -21,6 +21,7 @@ struct JSONScanner {
     init(_ bytes: ByteBuffer) {
         self.bytes = bytes
         position = bytes.readerIndex
+        // These three bytes are the UTF-8 byte order mark.
         if bytes.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) { position += 3 }
     }
 
@@ -59,13 +60,17 @@ struct JSONScanner {
 
     /// Skips a value of any type.
     mutating func skip() throws {
-        // Avoid recursion, because untrusted input controls the depth.
+        // `closers` holds the closing bracket of each open container. It replaces recursion,
+        // because untrusted input controls the depth. Each pass of the loop starts one value.
         var closers: [Unicode.Scalar] = []
         repeat {
+            // Inside an object, a name and a colon precede the value.
             if closers.last == "}" {
                 _ = try stringRange()
                 try expect(":")
             }
+            // `take` consumes an opening bracket if there is one. Unless the container is empty,
+            // the next pass reads its first value.
             if let closer: Unicode.Scalar = take("{") ? "}" : take("[") ? "]" : nil {
                 if !take(closer) {
                     closers.append(closer)
@@ -77,6 +82,8 @@ struct JSONScanner {
             } else if !take(word: "null"), !take(word: "true"), !take(word: "false") {
                 _ = try numberRange()
             }
+            // This loop closes every container that ends after the value. A comma starts the next
+            // value.
             while let closer = closers.last, !take(",") {
                 try expect(closer)
                 closers.removeLast()

@@ -3,9 +3,11 @@ import LMDB
 import Model
 import Synchronization
 
-/// The index of one volume: an LMDB file with an entry for every needle below a watermark.
+/// The index of one volume: an LMDB file with an entry for every key up to the last checkpoint.
 ///
-/// The data file is the source of truth, so the index can be discarded and rebuilt at any time.
+/// The ``Checkpoint`` says how much of the data file the index covers, and the volume keeps newer
+/// entries in memory. The data file is the source of truth, so the index can be discarded and
+/// rebuilt at any time.
 final class NeedleIndex: Sendable {
     /// The number of entries per transaction while an index is built.
     static let buildBatch = 65_536
@@ -16,7 +18,7 @@ final class NeedleIndex: Sendable {
     /// The minimum map size of an index that another process may be writing.
     static let minimumSharedMapSize = 16 << 20
 
-    /// The key of the ``FileAges`` in the table `meta`.
+    /// The key of the ``FileAges`` in the table `meta`, where the ``Checkpoint`` has key 0.
     private static let agesKey: UInt64 = 5
 
     let volume: VolumeID
@@ -88,6 +90,8 @@ final class NeedleIndex: Sendable {
     ///
     /// - Throws: If the entry is corrupt, or if it is not in memory and `mayBlock` is false.
     func lookup(_ key: NeedleKey, mayBlock: Bool = true) throws(NeedleError) -> IndexEntry? {
+        // The outer optional is `nil` if the lookup would have to wait for the disk. The inner one
+        // is `nil` if the key has no entry.
         let found = try attempt { () throws(LMDBError) -> (UInt64, UInt64)?? in
             guard mayBlock else { return try environment.residentValue16(for: key, in: entries) }
             return .some(try environment.value16(for: key, in: entries))
@@ -170,6 +174,8 @@ final class NeedleIndex: Sendable {
             if checkpoint != nil { environment.rest() }
             markTrusted()
         }
+        // This block runs before the one above, so the cached range is cleared as soon as the
+        // transaction ends. Both blocks also run after a failure.
         defer { gap.withLock { $0 = (nil, $0.commits + 1) } }
         try attempt { () throws(LMDBError) in
             try environment.write { transaction throws(LMDBError) in
@@ -178,6 +184,7 @@ final class NeedleIndex: Sendable {
                 if let checkpoint {
                     let bytes = checkpoint.bytes
                     let ages = checkpoint.counts.ages.bytes(for: bytes)
+                    // Key 0 of `meta` holds the checkpoint.
                     try transaction.put(bytes.readableBytesSpan, for: 0, in: meta)
                     try transaction.put(ages.readableBytesSpan, for: Self.agesKey, in: meta)
                 }

@@ -4,6 +4,8 @@ import Platform
 /// Copies a replica's own data file byte for byte while it grows, and reads the copy back.
 ///
 /// Records keep their offsets, so tombstones and damage stay as they are, and so does the index.
+///
+/// The type serves the move of a replica, and is unrelated to the mirror between two sites.
 struct DataMirror {
     /// The number of bytes that are synced and read back at a time.
     private static let segmentBytes: UInt64 = 32 << 20
@@ -37,6 +39,8 @@ struct DataMirror {
         let end = min(source.thin?.localOffset(end) ?? end, length)
         while copied < end {
             let range = copied..<min(end, copied + Self.segmentBytes)
+            // One pass reads the source, writes each piece to the target, and returns the checksum
+            // of those bytes as `written`.
             let written = try checksum(range, of: file) { (bytes, offset) throws(NeedleError) in
                 try disk { () throws(DiskError) in
                     try writer.write(bytes.readableBytesSpan, at: offset)
@@ -47,6 +51,8 @@ struct DataMirror {
                 try writer.flush()
                 try target.sync()
             }
+            // The copy is read back from the disk rather than the page cache. The read has no rate
+            // limit (`Pacer(nil)`), and is never cancelled (`{ false }`).
             let stored = UncachedFile(target, end: range.upperBound, pacer: Pacer(nil)) { false }
             guard try checksum(range, of: stored) == written else {
                 throw .io(

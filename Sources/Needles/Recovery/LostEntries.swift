@@ -1,9 +1,10 @@
 import Model
 
-/// Adds entries of an earlier index whose records are lost, and applies the deletes that follow.
+/// Carries entries over from an earlier index to a rebuilt one, if their records are lost.
 ///
-/// The new index cannot show those deletes, because it keeps no offset of a tombstone. Remembering
-/// them all would take unbounded memory, so the data file is read again for each batch.
+/// An entry is marked as deleted if the data file has a later tombstone for its key. The new index
+/// cannot show those deletes, because it keeps no offset of a tombstone. Remembering them all would
+/// take unbounded memory, so the data file is read again for each batch.
 struct LostEntries {
     /// The maximum number of entries in memory.
     private static let batchSize = 1 << 20
@@ -21,6 +22,7 @@ struct LostEntries {
     mutating func flush(_ walk: inout Recovery.Walk, into builder: inout IndexBuilder)
         throws(NeedleError)
     {
+        // The data file is scanned only if a live entry lies before the last tombstone.
         let mayBeDeleted = entries.values.contains { !$0.isDeleted && $0.offset < walk.lastDelete }
         var cursor = walk.origin
         while mayBeDeleted, cursor.position <= walk.lastDelete, let step = try cursor.next() {

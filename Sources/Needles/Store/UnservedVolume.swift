@@ -89,6 +89,8 @@ extension VolumeStore {
     package var problems: [DirectoryProblem] {
         let withdrawn = directoryFailures
         let refusals = directoryStatuses.enumerated().compactMap { number, status in
+            // A directory is `.failed` if it was withdrawn after a failure, and `.unusable` if it
+            // could not be opened. Any other problem makes it `.unwritable`.
             let kind: DirectoryProblem.Kind =
                 withdrawn[number] != nil
                 ? .failed : space.failures[number] != nil ? .unusable : .unwritable
@@ -99,6 +101,7 @@ extension VolumeStore {
         return refusals + closedVolumeProblems + duplicateProblems + missing
     }
 
+    /// The problems of volumes that are unsupported, failed to open, or could not be removed.
     private var closedVolumeProblems: [DirectoryProblem] {
         let unsupported = Dictionary(grouping: unservedVolumes, by: \.directory).mapValues {
             DirectoryProblem.unsupported(
@@ -106,6 +109,8 @@ extension VolumeStore {
         }
         var problems = [DirectoryProblem](.unsupported, unsupported)
         let (slots, undeleted) = table.state.withLock { ($0.slots.notOpen, $0.slots.undeleted) }
+        // The first pass reports the failed volumes that could not be opened. The second reports
+        // those that were deleted, but whose files could not be removed.
         for kind in [DirectoryProblem.Kind.unopenable, .undeleted] {
             var failed: [Int: [(id: VolumeID, text: String)]] = [:]
             for case (let id, .failed(let directory, _, let reason)) in slots

@@ -47,6 +47,7 @@ extension CommitBatch {
     /// A staged operation, and the result that it receives if the batch succeeds.
     enum PendingOperation {
         case write(Operation.Write, WriteReceipt)
+        /// A delete, and the size of the deleted record.
         case delete(Operation.Delete, UInt32)
         case copy(@Sendable (Result<Void, NeedleError>) -> Void)
 

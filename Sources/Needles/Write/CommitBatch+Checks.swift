@@ -66,6 +66,8 @@ extension CommitBatch {
     func unchanged(
         _ write: Operation.Write, _ entry: IndexEntry
     ) throws(NeedleError) -> WriteReceipt? {
+        // The size checks avoid reading a record that cannot match. A record's size field covers
+        // the data, its 4-byte length, and the metadata fields.
         guard data.superBlock.ttl.isNone, write.content.ttl.isNone,
             case .bytes(let bytes) = write.content.body, bytes.readableBytes > 0,
             entry.size >= bytes.readableBytes,

@@ -10,6 +10,7 @@ extension CommitBatch {
 
     /// Stages changes from another replica, skipping the cookie and read-only checks.
     mutating func stage(reconciled changes: ArraySlice<ReconciledChange>) throws(NeedleError) {
+        // This is the offset at which the last record for a lost file ends.
         var lostEnd: UInt64?
         for change in changes {
             let old = try existing(change.key, forWriting: true)
@@ -37,7 +38,9 @@ extension CommitBatch {
             }
         }
         guard lostEnd == position else { return }
-        // The envelope that stands in for a lost file has a wrong checksum on purpose.
+        // The record that stands in for a lost file has a wrong checksum on purpose. Recovery could
+        // take it for a torn write at the end of the data file, so a delete without effect follows
+        // it.
         let terminator = try Terminator(from: counts.maxKey) { (key) throws(NeedleError) in
             try existing(key)?.entry.isDeleted == false
         }
@@ -61,6 +64,8 @@ extension CommitBatch {
         return appendTime + now % min(999_983, 1_000_000_000 - appendTime % 1_000_000_000)
     }
 
+    /// Appends a record that stands in for a file that no replica can read, and keeps its
+    /// fingerprint.
     private mutating func appendLost(
         _ key: NeedleKey, cookie: UInt32, _ fingerprint: UInt64, replacing old: IndexEntry?
     ) throws(NeedleError) {

@@ -8,6 +8,19 @@ import Synchronization
 ///
 /// Only the committing thread uses a batch. The batch is published (made visible to readers) once
 /// it is as durable as requested. A failed append or sync fails all of its operations.
+///
+/// To *stage* an operation is to check it, encode its record, and note its new index entry in
+/// `staged`. The operation then waits in `pending` until ``finish()`` completes it. The methods
+/// work at three levels:
+///
+/// - `stage` with an operation as its only argument checks that operation.
+/// - `append(_:replacing:time:)` and `appendDelete` add a record, and update the counts and
+///   entries.
+/// - The `stage` and `append` that take an offset encode a write from memory or from a spool.
+///
+/// A thin replica keeps its older records in a *base*, which is shards or a bucket. A change that
+/// needs such a record is postponed: it leaves the batch, and is queued again with a
+/// ``BaseRecord``.
 struct CommitBatch: ~Copyable {
     /// The number of buffered bytes at which a batch is full.
     static let bytes = 4 << 20
@@ -27,6 +40,7 @@ struct CommitBatch: ~Copyable {
     let volume: Volume
     private let generation: Volume.Generation
     private let readOnly: WriteRestrictions.Restriction?
+    /// The offset in the data file at which the batch begins.
     private let start: UInt64
     /// Encoded records that are yet to be written at `bufferStart`.
     var buffer: ByteBuffer
@@ -38,7 +52,9 @@ struct CommitBatch: ~Copyable {
     private var isUncached = false
     private var lastRecord: UInt64
     private(set) var counts: Counts
+    /// The new index entries, which readers see once the batch is published.
     private(set) var staged: Changes
+    /// The accepted operations, which ``finish()`` completes.
     private var pending: [PendingOperation]
     /// The lifetimes of the batch's files that have a TTL, with the offsets of their records.
     private var lifetimes: [(offset: UInt64, lifetime: Lifetime?)] = []
@@ -89,6 +105,7 @@ struct CommitBatch: ~Copyable {
     }
 
     var data: DataFile { generation.data }
+    /// The offset in the data file at which the next record begins.
     var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
     /// Returns the next append time: `clock`, raised if necessary so that append times strictly
@@ -113,10 +130,14 @@ struct CommitBatch: ~Copyable {
     private mutating func stage(_ write: Operation.Write) throws(NeedleError) {
         if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
+        // A write with a `baseRecord` returns from being postponed. Its pairs have been checked,
+        // but `checkOrder` refuses it if another change has replaced the file in the meantime.
         if write.baseRecord == nil { try write.content.checkPairs() }
         let old = try existing(write.key, forWriting: true)
         if let fetched = write.baseRecord { try checkOrder(fetched, old?.entry) }
         if let old, data.isInBase(old.entry) {
+            // `admit` checks the cookie and the condition. If it postpones the write instead, a
+            // later batch completes it, or the thread that reads the base fails it.
             guard try admit(write, over: old.entry) else { return }
         } else {
             if let old, !isCookie(write.cookie, of: write.key, old) {
@@ -143,6 +164,8 @@ struct CommitBatch: ~Copyable {
         if let readOnly, copy.body != nil { throw .readOnly(volume.id, reason: readOnly.reason) }
         if !copy.expected.isEmpty {
             let old = try existing(copy.change.key, forWriting: true)?.entry
+            // Fingerprint 0 stands for no file. A live file without a fingerprint fails the
+            // condition.
             guard let found = old?.isDeleted == false ? old?.summary?.fingerprint : 0,
                 copy.expected.contains(found)
             else { throw .conditionFailed(volume.id, copy.change.key) }
@@ -154,12 +177,16 @@ struct CommitBatch: ~Copyable {
 
     /// Adds a write's record to the batch, and stages its index entry in place of `old`.
     ///
-    /// The record gets a new append time unless `time` is given.
+    /// The record gets a new append time unless `kept`, the time of another replica's record, is
+    /// given.
     ///
     /// - Returns: The record's size field.
     mutating func append(
         _ write: Operation.Write, replacing old: IndexEntry?, time kept: UInt64? = nil
     ) throws(NeedleError) -> UInt32 {
+        // `clock` is the wall time, and `now` is that time raised above the last append time.
+        // `time` is what the record stores, which the encoder may set a few nanoseconds after
+        // `now`.
         clock = kept ?? volume.environment.now()
         let now = kept ?? nextTime(clock)
         let offset = position
@@ -194,6 +221,7 @@ struct CommitBatch: ~Copyable {
         let before = buffer.writerIndex
         let length = write.content.body.length
         let isCopied = length < volume.environment.gatheredBytes
+        // The 256 extra bytes are an estimate for the record's header and metadata.
         buffer.reserveCapacity(minimumWritableBytes: (isCopied ? Int(length) : 0) + 256)
         let (size, headLength, time) = try Record.encode(
             (write.key, write.cookie), write.content, checksum: write.checksum,
@@ -219,6 +247,7 @@ struct CommitBatch: ~Copyable {
         return (size, time)
     }
 
+    /// Returns whether the file has a TTL, either its own or that of the volume.
     private func expires(_ write: borrowing Operation.Write) -> Bool {
         !write.content.ttl.isNone || !data.superBlock.ttl.isNone
     }
@@ -229,6 +258,7 @@ struct CommitBatch: ~Copyable {
         if lastWrite > 0 { counts.lastWrite = lastWrite }
     }
 
+    /// Throws if a record would end beyond the largest offset that the index can store.
     func checkRoom(_ offset: UInt64, _ length: UInt64) throws(NeedleError) {
         guard offset + length <= IndexEntry.largestOffset else {
             throw .volumeFull(volume.id, size: offset)
@@ -239,8 +269,10 @@ struct CommitBatch: ~Copyable {
         guard let old = try existing(delete.key), !old.entry.isDeleted else {
             throw .notFound(volume.id, delete.key)
         }
+        // As with a write, a postponed delete is refused if the file has changed in the meantime.
         if let fetched = delete.baseRecord { try checkOrder(fetched, old.entry) }
         if data.isInBase(old.entry) {
+            // `admit` returns `nil` if it has postponed the delete, which then leaves this batch.
             guard let size = try admit(delete, over: old.entry) else { return }
             try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
             return pending.append(.delete(delete, size))
@@ -255,6 +287,8 @@ struct CommitBatch: ~Copyable {
         }
         if let condition = delete.condition { try check(condition, delete.key, old.entry) }
         var size = old.entry.size
+        // An empty file is stored as an empty gzip stream. A real file can have the same size
+        // field, so only the record itself tells which size to report.
         if size == Record.emptyFileSize, staged[delete.key] == nil,
             let needle = try? data.read(delete.key, old.entry)
         {
@@ -277,6 +311,7 @@ struct CommitBatch: ~Copyable {
         count(key, live, offset, length, isDelete: true, now)
         guard let live else { return }
         let entry = IndexEntry(offset: live.offset, size: live.size, isDeleted: true)
+        // A deleted file has fingerprint 0.
         set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
     }
 
@@ -293,6 +328,9 @@ struct CommitBatch: ~Copyable {
         staged.set(key, needle)
     }
 
+    /// Updates the volume's counts for a record of `length` bytes at `offset`, appended at `now`.
+    ///
+    /// `old` is the key's previous entry, whose file no longer counts among those that will expire.
     mutating func count(
         _ key: NeedleKey, _ old: IndexEntry?, _ offset: UInt64, _ length: UInt64, isDelete: Bool,
         _ now: UInt64
@@ -359,6 +397,7 @@ struct CommitBatch: ~Copyable {
         }
     }
 
+    /// Writes the buffered records to the data file, without syncing them.
     private mutating func flush() {
         guard failure == nil, buffer.readableBytes > 0 else { return }
         let isWatched = data.watch.beginOwnWrite()
@@ -457,6 +496,8 @@ struct CommitBatch: ~Copyable {
         volume.committer.spare.withLock { $0 = spare }
     }
 
+    /// Makes the batch's records visible to readers, by storing its entries and counts in the
+    /// volume.
     private func publish() {
         assert(bufferStart == position, "a batch is written before it is published")
         assert((start..<position).contains(lastRecord), "the last record lies in the last batch")

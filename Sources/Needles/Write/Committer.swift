@@ -108,6 +108,8 @@ struct Committer: ~Copyable, Sendable {
         let (isReady, isLargest) = volume.state.withLock { state in
             (state.preparation == nil, write.key > state.counts.maxKey)
         }
+        // A volume with a pending preparation needs a commit thread. Otherwise a key above the
+        // largest one is new, and needs no lookup.
         guard isReady, !isLargest else { return isReady }
         guard volume.isInMemory(write.key) else { return false }
         do {

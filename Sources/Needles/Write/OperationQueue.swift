@@ -79,6 +79,7 @@ enum Operation: Sendable {
         /// Whether the write should bypass the page cache; see ``CacheBypass``.
         let isUncached: Bool
         let condition: NeedleCondition?
+        /// The file's old record, if the write was postponed to read it from a thin replica's base.
         let baseRecord: BaseRecord?
         let completion: @Sendable (Result<WriteReceipt, NeedleError>) -> Void
 
@@ -108,6 +109,7 @@ enum Operation: Sendable {
         let key: NeedleKey
         let cookie: UInt32
         let condition: NeedleCondition?
+        /// The file's record, if the delete was postponed to read it from a thin replica's base.
         var baseRecord: BaseRecord?
         let completion: @Sendable (Result<UInt32, NeedleError>) -> Void
     }
@@ -123,6 +125,8 @@ enum Operation: Sendable {
         }
     }
 
+    /// The bytes that the operation counts against the queue's limit; a flat 64 without a body in
+    /// memory.
     var bytesInMemory: Int {
         if case .write(let write) = self { return write.bytesInMemory }
         guard case .copy(let copy) = self, case .bytes(let buffer)? = copy.body else { return 64 }

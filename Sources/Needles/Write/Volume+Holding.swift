@@ -133,7 +133,8 @@ extension Volume {
                 "volume \(id) was compacted since its copy began: expected revision \(revision) and "
                     + "\(offset) bytes, found \(snapshot.revision) and \(end); copy it again")
         }
-        // The last record of a file may lack its padding.
+        // Records start at multiples of 8 bytes, but the last record of a file may lack its
+        // padding.
         let start = min((offset + 7) & ~7, end)
         var cursor = RecordCursor(generation.data, from: start, to: end, of: self)
         let records = try cursor.batch { (step) throws(NeedleError) in

@@ -16,11 +16,11 @@ extension Volume {
         enqueue(.copy(Operation.Copy(change: change, expected: expected, completion: completion)))
     }
 
-    /// Sets the time of the volume's last upload to that of its original, if it still has the given
-    /// digest.
+    /// Sets the time of the last upload to `second`, unless this volume's digest differs from
+    /// `digest`.
     ///
-    /// Blocks. Only the index stores this time. A volume with a TTL is left alone, because its
-    /// records determine its age.
+    /// Blocks. A mirror calls this to give a copy the age of its original. Only the index stores
+    /// the time. A volume with a TTL is left alone, because its records determine its age.
     package func backdate(to second: UInt64, ifDigestIs digest: (sum: UInt64, files: UInt64))
         throws(NeedleError)
     {
@@ -58,6 +58,9 @@ extension Volume {
         var position = offset
         var states: [NeedleKey: KeyState] = [:]
         for _ in 0..<limit where position < end {
+            // The index points to a file's newest record, so a live entry before `position`
+            // contradicts the header. A deleted entry keeps the offset of the file that was
+            // deleted.
             guard let header = try? reader.header(at: position), header.isPlausible,
                 let entry = try summarizedEntry(header.id),
                 entry.isDeleted || entry.offset >= position,
@@ -81,6 +84,8 @@ extension Volume {
             data.isInBase(entry)
             ? data.baseRow(state.key, entry)?.knownCookie : try? data.cookie(state.key, entry)
         guard !entry.isDeleted else { return (cookie, nil) }
+        // The file's own TTL and the volume's TTL each give an expiry time, and the earlier
+        // applies.
         var ends = [data.dates(of: state.key, entry).lifetime?.lastSecond]
         if !data.superBlock.ttl.isNone, state.appendTime > 0 {
             ends.append(state.appendTime / 1_000_000_000 + data.superBlock.ttl.seconds)

@@ -88,6 +88,8 @@ extension Volume {
             declared: nil)
         var special = Set<NeedleKey>()
         try legacy?.forEachRow { (row) throws(NeedleError) in
+            // The last row of a key decides. A size of 0 may be an empty file, and a delete has no
+            // tombstone if its offset is 0 or beyond the data.
             if row.size == 0 || row.offset == 0 || (row.isDelete && row.offset >= end) {
                 special.insert(row.key)
             } else {

@@ -106,6 +106,7 @@ extension Volume {
             if let readOnly = state.restrictions.effective, !readOnly.canDelete {
                 return .readOnly(id, reason: readOnly.reason)
             }
+            // These entries are held in memory until a checkpoint has written them to the index.
             let outside = state.recent.count + (state.flushing?.count ?? 0)
             if outside > Volume.maximumRecentEntries { return .overloaded(id) }
             return nil

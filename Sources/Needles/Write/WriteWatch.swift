@@ -24,8 +24,9 @@ final class WriteWatch: Sendable {
 
     init(_ file: any DiskFile) { self.file = file }
 
-    /// Called before bytes are read to be verified.
-    /// - Returns: the time to pass to ``isFresh(_:)`` later.
+    /// Starts a verification; call it before reading the bytes.
+    ///
+    /// - Returns: The time to pass to ``isFresh(_:)`` later.
     func beginVerifying() -> UInt64 {
         let time = max(checkForChanges(), WriteWatch.now)
         latest.store(time, ordering: .relaxed)
@@ -46,6 +47,7 @@ final class WriteWatch: Sendable {
         return true
     }
 
+    /// Records the file's new change time, so that the append is not taken for another program's.
     func endOwnWrite() {
         let changed = changeTime
         state.withLock { $0.changed = changed }

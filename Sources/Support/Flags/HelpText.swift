@@ -2,7 +2,7 @@
 struct HelpEntry {
     static let options = "Options"
     static let arguments = "Arguments"
-    /// The section for SeaweedFS flags that have no effect here.
+    /// The section for *foreign* flags: those of SeaweedFS that have no effect here.
     static let foreign = "SeaweedFS compatibility flags"
 
     /// The flag's name and alias without dashes; empty for a positional argument.
@@ -65,6 +65,8 @@ struct HelpText {
         for entry in entries where !sections.contains(entry.section) {
             sections.append(entry.section)
         }
+        // The order is Arguments, the named sections as declared, Options, and the foreign flags.
+        // Options is always shown, because it lists `-h`.
         let last = [HelpEntry.options] + sections.filter { $0 == HelpEntry.foreign }
         let first = sections.contains(HelpEntry.arguments) ? [HelpEntry.arguments] : []
         for section in first + sections.filter({ !(first + last).contains($0) }) + last {
@@ -76,6 +78,8 @@ struct HelpText {
                 for entry in members { add(entry.label, entry.text) }
             }
             guard section == HelpEntry.options else { continue }
+            // Every command accepts `-options`, but it is listed only for those with foreign flags,
+            // which are mainly the servers.
             if sections.contains(HelpEntry.foreign) {
                 add(
                     "-options <options>",
@@ -94,6 +98,9 @@ struct HelpText {
     }
 
     /// Lists only the names of SeaweedFS's flags, because a command explains each one that is used.
+    ///
+    /// The `help` of a foreign flag says how it is treated, and flags with the same treatment share
+    /// one entry.
     private mutating func addForeign(_ entries: [HelpEntry]) {
         for treatment in Set(entries.map(\.help)).sorted() {
             add(

@@ -14,6 +14,8 @@ package struct KnownDamage {
         var damaged = service.reads.failures.damaged(in: service.store)
         for last in volumes.compactMap(\.damagedLastFile) { damaged[last.id] = last.reason }
         for volume in volumes { damaged.merge(volume.damagedFiles) { read, _ in read } }
+        // The reports are grouped by their file id with cookie 0, called `unknown` below. The
+        // descending sort puts known cookies first, so `reports[0]` has one if any report does.
         let byKey = Dictionary(grouping: damaged.sorted { $0.key.cookie > $1.key.cookie }) {
             FileID(volume: $0.key.volume, key: $0.key.key, cookie: 0)
         }

@@ -5,11 +5,12 @@ import ReplicaControl
 import Pages
 
 extension Advice {
-    /// The note about files in which servers have set records aside, for volumes that have since
-    /// been deleted or expired.
+    /// The note about leftover files that hold records of deleted or expired volumes.
     var savedRecords: HealthIssue? {
+        // The note concerns the whole cluster, so a report on one volume (`only`) leaves it out.
         guard only == nil else { return nil }
         let lines = view.topology.sortedServers.flatMap { server in
+            // Each key is the path of a file, and its value is the id of the volume.
             server.condition.savedRecords.filter {
                 ReplicaSet($0.value, in: view.topology)?.isLive != true
             }

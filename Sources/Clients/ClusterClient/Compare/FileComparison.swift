@@ -23,6 +23,8 @@ package struct FileComparison {
         try right.list(volume, in: other, progress)
         var pairs = ListingPairs(one, other)
         var same = 0
+        // This predicate also counts the equal files. Any other key needs a check if it is live on
+        // either side.
         func needsCheck(_ pair: ListingPairs.Pair) -> Bool {
             let isSame =
                 pair.left?.state == .known && pair.right?.state == .known
@@ -58,6 +60,8 @@ package struct FileComparison {
                 }
                 guard failure == nil else { return }
                 if one == other { return progress.recordEqual(one == .missing ? 0 : 1) }
+                // The third value is the size. Two non-empty files with one key and different
+                // cookies are a collision.
                 if case .there(let cookie, _, 1...) = one, case .there(let theirs, _, 1...) = other,
                     cookie != theirs
                 {

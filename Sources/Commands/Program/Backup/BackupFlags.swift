@@ -13,10 +13,15 @@ struct ScopeFlags: Sendable {
     private let stray: String?
 
     /// Consumes the arguments, so other flags must be read first.
+    ///
+    /// With `leavesFileIDs`, arguments that look like file ids are left for the caller to read.
     init(_ flags: FlagReader, leavesFileIDs: Bool = false) {
         collection = flags.optional("collection", VolumeArguments.collectionHelp)
+        // As in SeaweedFS, `-volumeId=-1` selects every volume.
         numbers = VolumeArguments(flag: flags, all: "-1")
         var stray: String?
+        // The closure returns whether to consume the word. A word such as `3,01637037d6` is a file
+        // id.
         numbers.readArguments(flags) { word in
             if VolumeArguments.isNumeric(word) { return true }
             if word.first?.isNumber == true, word.contains(",") { return !leavesFileIDs }
@@ -42,6 +47,7 @@ struct ScopeFlags: Sendable {
 struct SettingFlags: Sendable {
     private let replicationText, ttlText: String
 
+    /// Reads both flags; `replication` and `ttl` are their help texts.
     init(_ flags: FlagReader, replication: String, ttl: String) {
         (replicationText, ttlText) = flags.local {
             ($0.value("replication", default: "", replication), $0.value("ttl", default: "", ttl))

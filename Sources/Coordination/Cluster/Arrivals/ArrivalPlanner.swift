@@ -8,6 +8,10 @@ import ReplicaControl
 /// arrives as full replicas, and only a disk with room to spare can take its steps. So a volume
 /// begins at once only while that room is left. Otherwise it waits for earlier volumes to take
 /// their steps, which frees room.
+///
+/// An *arrival* is such a copy, made by a mirror or a restore. It is *held* while it is being
+/// written, and *recent* until heartbeats can be expected to show all of it. A *slot* is a server's
+/// capacity for one volume.
 struct ArrivalPlanner<Map: ClusterMap> {
     /// The room that a disk must have, as a multiple of the size of a replica.
     private enum Margin: UInt64, CaseIterable {
@@ -20,7 +24,7 @@ struct ArrivalPlanner<Map: ClusterMap> {
         case bare = 1
     }
 
-    /// The free slots of a server from which on they are handed out evenly.
+    /// If no server has more free slots than this, the servers with the most are preferred.
     private static var scarceSlots: Int { 32 }
 
     private let planner: Planner<Map>
@@ -104,26 +108,41 @@ struct ArrivalPlanner<Map: ClusterMap> {
         }
         let free = servers.map { map.capacity(of: $0.key, diskType: type).freeVolumes }
         guard free.allSatisfy({ $0 <= Self.scarceSlots }) else { return nil }
+        // Each distinct number of free slots is tried as the minimum, from the highest down, until
+        // the servers that reach it can hold all replicas.
         return Set(free).filter { $0 > 0 }.sorted(by: >).lazy
             .map { least in zip(servers, free).filter { $1 >= least }.map(\.0) }
             .first(where: canPlace)
     }
 
+    /// Returns whether the servers span enough racks and data centers for the replication.
+    ///
+    /// Each server is given one byte of room, so that only the locations decide whether anything
+    /// fits.
     private func canPlace(on servers: [ConnectedServer]) -> Bool {
         Spread.bytes(destination.replication, on: servers.map { ($0.location, 1) }) > 0
     }
 
-    /// Returns why the volume has to wait, or `nil` if it may begin.
+    /// Returns a reply that makes the volume wait, or `nil` if it may begin.
     ///
-    /// With nothing to wait for, a volume begins even if it does not seem to fit. Its size is only an
-    /// estimate, and the servers refuse what they have no room for.
+    /// `remainingBytes` is the size of all volumes that the copier has not begun, including this
+    /// one. The reply's `delay` is the reason as text, which is empty if there is no step to name.
+    /// The caller fills in its `count`.
+    ///
+    /// Without ample room, the volume waits for whatever may free room or correct the figures:
+    /// first a step that is running or about to run, then other copies and heartbeats. A blocked
+    /// step is reported last, because it may need an operator.
+    ///
+    /// With nothing to wait for, a volume begins even if it does not seem to fit. Its size is only
+    /// an estimate, and the servers refuse what they have no room for.
     func delay(remainingBytes: UInt64) -> ArrivalReply? {
+        // A new leader does not know the free room until its servers have reconnected.
         guard !planner.conditions.isWarmingUp else { return ArrivalReply(count: 0) }
         guard servers(with: .ample) == nil else { return nil }
         var delay = ArrivalReply(count: 0)
         let isArriving = entries.contains { $0.isHeld(at: now) && !$0.volume.isStalled }
-        // Steps of unrelated volumes may never end, so only a copy that needs their room waits for
-        // them.
+        // `needsSteps` is true if the rest of the copy, plus one spare volume, exceeds the free
+        // room. Steps of unrelated volumes may never end, so only such a copy waits for them.
         let needsSteps =
             remainingBytes &+ volume.replicaSize
             > Spread.bytes(
@@ -138,9 +157,12 @@ struct ArrivalPlanner<Map: ClusterMap> {
         }
         let blocked = planner.scheduler.blockedSteps.first
         let hasJustArrived = entries.contains { !$0.isHeld(at: now) && $0.isRecent(at: now) }
-        // Heartbeats may not show yet what a step has freed, or that a copy makes an early move due.
+        // Room is short, so volumes are copied one at a time, unless the other copy has stalled.
         if isArriving { return delay }
+        // Heartbeats may not show yet that the ended step has freed room for the blocked one.
         if hasStepJustEnded, blocked != nil { return delay }
+        // The volume does not fit, but heartbeats may not show yet what a step has freed, or that a
+        // copy makes an early move due.
         if hasStepJustEnded || hasJustArrived, servers(with: .bare) == nil { return delay }
         // The last room is kept for a blocked step, because without it the step could never run.
         guard needsSteps, servers(with: .forStep) == nil, let blocked else { return nil }

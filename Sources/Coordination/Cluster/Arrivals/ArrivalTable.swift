@@ -9,10 +9,12 @@ import ReplicaControl
 struct ArrivalTable: Sendable {
     struct Entry: Sendable {
         var volume: ArrivingVolume
+        /// The id of the copier that holds or held the volume.
         var copier: UInt64
         /// The end of the lease, or the time at which the copier has reported the end of the copy.
         var endsAt: Duration
 
+        /// Returns whether the copy is still under way, which is so until its lease ends.
         func isHeld(at now: Duration) -> Bool { now < endsAt }
         /// Returns whether heartbeats may not show all of the copy yet.
         func isRecent(at now: Duration) -> Bool { now < endsAt + RoomClaims.reportDelay }
@@ -25,7 +27,9 @@ struct ArrivalTable: Sendable {
     private static let stepDelay = Duration.seconds(60)
 
     private var byVolume: [VolumeID: Entry] = [:]
-    /// The bases of the sources, which outlast the entries because a step may be blocked for long.
+    /// Whether the source of each copied volume is encoded or tiered; a plain source is not listed.
+    ///
+    /// This outlasts the entries, because a step may be blocked for a long time.
     private(set) var sourceBases: [VolumeID: BaseKind] = [:]
 
     var isEmpty: Bool { byVolume.isEmpty }
@@ -34,7 +38,8 @@ struct ArrivalTable: Sendable {
 
     subscript(id: VolumeID) -> Entry? { byVolume[id] }
 
-    /// Renews the copier's hold on `volumes`, ends its other holds, and returns the ids of those.
+    /// Renews the copier's holds on `volumes`, ends its other holds, and returns the ids of the
+    /// ended ones.
     mutating func hold(only volumes: [ArrivingVolume], for copier: UInt64, now: Duration)
         -> [VolumeID]
     {
@@ -61,7 +66,8 @@ struct ArrivalTable: Sendable {
         byVolume[oldest.key] = nil
     }
 
-    /// Forgets the volumes that no copy should wait for any longer, and returns those that have just ended.
+    /// Forgets the volumes that no copy should wait for any longer, and returns the ids of those
+    /// whose copy has just ended.
     mutating func expire(now: Duration, areStepsRunning: Bool) -> [VolumeID] {
         if !areStepsRunning {
             byVolume = byVolume.filter { now < $0.value.endsAt + Self.stepDelay }

@@ -45,7 +45,7 @@ struct Destination {
     /// The disk type on which the volume stays.
     let diskType: String
     private(set) var form = Form.plain
-    /// Why a step that is due will not run, if the servers rule it out.
+    /// Why a step that is due cannot run: there is no object store, or there are too few servers.
     private(set) var obstacle: String?
     /// The disk type to which the volume moves early if its own fills up.
     let overflowType: String?
@@ -60,7 +60,9 @@ struct Destination {
         let inherited = InheritedStep(from: volume.sourceBase, under: rule, settings.scheduler)
         replication = volume.replication ?? rule?.replication ?? settings.defaultReplication
         let copies = replication.copies
+        // The empty string is the default disk type.
         let ownType = volume.diskType ?? rule?.diskType ?? ""
+        // The rule's target disk type counts only if enough servers have it for all replicas.
         let moveTo = rule?.moveTo.flatMap {
             (settings.servers[$0]?.count ?? 0) >= copies ? $0 : nil
         }
@@ -81,6 +83,8 @@ struct Destination {
             }
             return
         }
+        // Unless the rule sets its own age, a volume is encoded when it is nearly full and has had
+        // no upload for `quiet` seconds.
         let quiet = settings.scheduler.encodeAfter.map { UInt64($0.components.seconds) }
         let isFull = Double(volume.bytes) >= (settings.fullSizes[diskType] ?? .infinity)
         let isEncodeDue =
@@ -92,6 +96,7 @@ struct Destination {
         // No server may hold more shards than the parity can replace.
         let needed = (ratio.total + ratio.parity - 1) / ratio.parity
         let footprint = Footprint(bytes: volume.liveBytes, files: volume.files)
+        // A volume with several replicas is encoded only if that saves space.
         if servers.count < needed {
             obstacle = "\(ratio) shards need \(needed) servers: add servers, or change -shards"
         } else if copies == 1

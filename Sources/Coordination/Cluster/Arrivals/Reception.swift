@@ -4,6 +4,9 @@ package import ReplicaControl
 /// The leader's part in copying whole volumes into its cluster, by a mirror or by a restore.
 ///
 /// It says beforehand whether the volumes fit, when each may begin, and where it should be created.
+///
+/// A *copier* is the mirror process or the restore. It *holds* each volume that it is writing; see
+/// ``ArrivalTable``.
 package struct Reception: Sendable {
     private let environment: any ClusterEnvironment
     private let defaultReplication: ReplicaPlacement
@@ -60,6 +63,7 @@ package struct Reception: Sendable {
             if var delay = ArrivalPlanner(scheduler.planner(map, conditions), for: volume, settings)
                 .delay(remainingBytes: remaining)
             {
+                // The volumes before this one have been admitted.
                 delay.count = count
                 return delay
             }

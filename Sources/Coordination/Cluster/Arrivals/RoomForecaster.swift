@@ -26,7 +26,8 @@ struct RoomForecaster: Sendable {
         var plain: [ReplicaPlacement: Double] = [:]
         /// The largest volume that arrives here, and its replication setting.
         var largest: (volume: ArrivingVolume, replication: ReplicaPlacement)?
-        /// The size of the largest volume's full replicas, among those that a step will replace.
+        /// The temporary room for a step: the size of all full replicas of the largest volume that
+        /// will be encoded or tiered.
         var transit = 0.0
         /// Why a step will not run for one of the volumes.
         var obstacle: String?
@@ -65,6 +66,7 @@ struct RoomForecaster: Sendable {
         }
         for volume in volumes where map.catalog[volume.id] != nil {
             for member in ReplicaSet(volume.id, in: map)?.members ?? [] {
+                // The cap of 64 TiB keeps an absurd reported size from overflowing the sum.
                 places[member.diskType]?[member.server.key]?.bytes += min(member.localSize, 1 << 46)
                 places[member.diskType]?[member.server.key]?.slots? += 1
             }
@@ -134,9 +136,16 @@ struct RoomForecaster: Sendable {
 
     /// Returns the first reason why the servers of one disk type cannot meet a need, or `nil` if
     /// they can.
+    ///
+    /// `isCertain` is true if the total room, its distribution or the slots fall short. It is false
+    /// for too few connected servers, and for too little room for the largest volume or for the
+    /// steps.
     private func shortage(of need: Need, on places: [Place]) -> (text: String, isCertain: Bool)? {
         guard let (largest, setting) = need.largest else { return nil }
+        // The cap of 2^62 keeps the conversion to an integer from trapping.
         func size(_ bytes: Double) -> String { Quantity.size(UInt64(min(bytes, 0x1p62))) }
+        // A server counts as one byte of room if it has `bytes` free, so the result says whether
+        // such servers are in enough places.
         func canPlace(_ replication: ReplicaPlacement, bytes: UInt64) -> Bool {
             Spread.bytes(replication, on: places.map { ($0.location, $0.bytes >= bytes ? 1 : 0) })
                 > 0
@@ -177,6 +186,8 @@ struct RoomForecaster: Sendable {
                     + "add disks or servers", false
             )
         }
+        // Each vacuum reserve will grow to the size of the largest replica, and this sums that
+        // growth.
         let reserves = places.flatMap(\.reserves).reduce(0) {
             $0 + Double(largest.replicaSize - min(largest.replicaSize, $1))
         }

@@ -25,6 +25,7 @@ struct VacuumPolicy<Map: ClusterMap> {
     /// Returns whether a volume has enough garbage, and the periodic vacuum covers it.
     func isDue(_ id: VolumeID) -> Bool {
         let covered = map.replicas(of: id).filter {
+            // Only a thin replica has a base.
             conditions.periodicVacuum == .all || $0.base != nil
         }
         guard let share = covered.map(\.reclaimableShare).max(), share > lowest,
@@ -33,8 +34,10 @@ struct VacuumPolicy<Map: ClusterMap> {
         return share > threshold(for: set)
     }
 
-    /// Returns whether the whole volume expires within a fifth of its TTL, which is the time for
-    /// which it took files.
+    /// Returns whether the whole volume expires within a fifth of its TTL from now.
+    ///
+    /// That span is the intake window, the time for which a volume accepts uploads. No rule is
+    /// passed to `Intake.window`, so the disk type has no effect and only the TTL counts.
     private func expiresSoon(_ set: ReplicaSet) -> Bool {
         guard let window = Intake.window(ttl: set.row.ttl, diskType: "", under: nil),
             let newest = set.members.map(\.info.modifiedAtSecond).max(),

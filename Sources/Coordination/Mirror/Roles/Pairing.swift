@@ -1,14 +1,18 @@
 import Model
 import ReplicaControl
 
-/// What the roles of two sites require to be done next; each `Int` is a site's index in the list of
-/// both.
+/// The next action that the roles of a mirror's two sites require.
+///
+/// Each `Int` is the index of a site, 0 or 1. Every promotion raises the *generation*, so the site
+/// with the higher one has the newer role. A *fenced* site is a former primary that accepts no
+/// changes.
 enum Pairing {
-    /// Nothing may be copied between these clusters.
+    /// Nothing may be copied: the sites are not partners, or the primary has gone back to a state
+    /// before the last promotion.
     case unrelated(String)
     /// A site has to make this change of role, to catch up with its partner's promotion.
     case step(Int, SiteRequest.Change)
-    /// The other site follows this one.
+    /// The site with this index is the source, and the other site copies from it.
     case copying(from: Int)
     /// The sites need an operator.
     case waiting(String)
@@ -46,6 +50,7 @@ enum Pairing {
                         .joined(separator: " and "))
             return
         }
+        // If both sites claim the role, `primary` is the one with the higher generation.
         let other = 1 - primary
         if states[other].generation < states[primary].generation {
             self = .step(other, .yield(states[primary].generation, isPlanned: false))

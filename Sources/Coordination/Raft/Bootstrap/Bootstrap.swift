@@ -150,6 +150,8 @@ public struct Bootstrap: Sendable {
         self.hasAllocated = self.hasAllocated || hasAllocated
         guard stopReason == nil else { return }
         if status.membershipIndex > 0 { membership = status.membership }
+        // The genesis is log entry 1, so a commit index of 2 shows that the new cluster has
+        // committed an entry of its own. That makes a pledged node a member.
         if status.removedAt != nil {
             checkRemovalInLog(now)
         } else if phase == .pledged, status.commit >= 2 {
@@ -176,6 +178,8 @@ public struct Bootstrap: Sendable {
         hello.addressVersion = addressVersion
         hello.dialedAs = dialedAs
         hello.peers = settings.peers.addresses
+        // A node that is founding a cluster lists the nodes that it has met, and a member lists the
+        // masters of other clusters.
         hello.met =
             phase == .blank || phase == .pledged ? met : phase == .member ? foreignPeers : []
         // Other blank nodes create a cluster only with nodes that report having met them.
@@ -188,6 +192,8 @@ public struct Bootstrap: Sendable {
         hello.lastIndex = status.lastIndex
         if let leader = status.leader {
             var member = membership[leader]
+            // `told` returns the address to publish for a node, which may be newer than the one in
+            // the Raft log.
             if let address = told(leader) { member?.address = address }
             hello.leader = member
         }
@@ -222,6 +228,8 @@ extension Bootstrap {
     public var advertise: String {
         let own = settings.advertise
         if own.source.overridesRecord { return own.address }
+        // An address that other machines cannot reach counts only if the node's own address is
+        // unreachable (hidden) too.
         let isOwnHidden = HostPort.isOnlyHere(own.address)
         func counts(_ address: String) -> Bool { isOwnHidden || !HostPort.isOnlyHere(address) }
         if let recorded = membership[me]?.address, !recorded.isEmpty, counts(recorded) {
@@ -260,12 +268,14 @@ extension Bootstrap {
         actions.append(.startCore(identity))
     }
 
+    /// Ends the process; the default exit code, 78, is `EX_CONFIG` (a configuration error).
     mutating func stop(_ message: String, code: Int32 = 78) {
         guard stopReason == nil else { return }
         stopReason = message
         actions.append(.stop(code: code, message: message))
     }
 
+    /// Stops serving, campaigning and voting, but lets the process run and respond to ``Hello``.
     mutating func stopServing(_ message: String) {
         guard stopReason == nil else { return }
         stopReason = message

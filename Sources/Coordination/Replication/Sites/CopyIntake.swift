@@ -86,6 +86,7 @@ package final class CopyIntake: Sendable {
         guard let records = try await assemble(request, for: volume) else { return [.partial] }
         state.withLock { $0.requests[id, default: 0] += 1 }
         defer {
+            // The last request removes the entry, so that `busyVolumes` no longer lists the volume.
             state.withLock { $0.requests[id] = $0.requests[id].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
         var outcomes: [CopyRequest.Outcome] = []
@@ -114,6 +115,7 @@ package final class CopyIntake: Sendable {
         _ record: RecordFetcher.Outcome, _ file: CopyRequest.File, _ generation: UInt64,
         to volume: Volume
     ) async throws(StepError) -> CopyRequest.Outcome {
+        // An absent record becomes a delete, and fingerprint 0 stands for no file.
         var change = ReconciledChange.delete(file.piece.key)
         var fingerprint = UInt64(0)
         switch record {
@@ -123,6 +125,8 @@ package final class CopyIntake: Sendable {
                 record.key, cookie: record.cookie, content: record.content,
                 appendTime: record.appendTime)
             fingerprint = record.fingerprint
+        // An unusable record is not applied. The outcome `.changed` makes the mirror count the file
+        // as missed, without failing the other files of the request.
         case .damaged, .garbled: return .changed
         }
         switch await submit(

@@ -21,7 +21,8 @@ package struct ReplicaEntry: Sendable, Hashable {
     package var phase = ReplicaPhase.inactive
     /// Whether the replica has every acknowledged change, provided that it is still a member.
     package var isCurrent = false
-    /// Whether a copy is under way, or a client's change from before the site was fenced.
+    /// Whether the replica is still applying a mirrored change, or a client's change that was
+    /// accepted before the site was fenced (stopped accepting changes).
     package var isBusy = false
     package var hasTTL = false
     package var damagedFiles: UInt32 = 0
