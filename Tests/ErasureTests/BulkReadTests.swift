@@ -68,7 +68,7 @@ import Testing
         for shard in 0..<6 {
             for page in 0..<sample.format.pageCount {
                 var pieces = sample.pieces[shard]
-                var row = page / 4
+                let row = page / 4
                 pieces[row][page % 4 * sample.format.stride + 31] ^= 1
                 #expect(throws: BaseError.self) { try verify(shard, as: pieces) }
                 sample.format.addChecksums(to: &pieces[row], as: row * 4..<row * 4 + 4, of: shard)
