@@ -25,7 +25,7 @@ struct ArrivalPlanner<Map: ClusterMap> {
     }
 
     /// If no server has more free slots than this, the servers with the most are preferred.
-    private static var scarceSlots: Int { 32 }
+    private static var scarceSlots: Int { 16 }
 
     private let planner: Planner<Map>
     private let volume: ArrivingVolume
@@ -94,25 +94,35 @@ struct ArrivalPlanner<Map: ClusterMap> {
     /// The servers that should get the replicas, or `nil` if any may.
     var preferredServers: [ConnectedServer]? {
         let roomy = Margin.allCases.lazy.compactMap(servers).first
+        guard areSlotsScarce else { return roomy }
         return withMostSlots(among: roomy ?? rooms.map(\.server)) ?? roomy
     }
 
-    /// Returns the fewest servers with the most free slots that can take the volume, if slots are scarce.
-    ///
-    /// A random choice could leave the last slots on too few servers for the replication.
-    private func withMostSlots(among servers: [ConnectedServer]) -> [ConnectedServer]? {
-        let map = planner.map
-        let type = destination.firstDiskType
-        guard !servers.contains(where: { map.mayAddSlots(on: $0.key, diskType: type) }) else {
-            return nil
+    /// Whether a random choice could leave the last slots on too few servers for the replication.
+    private var areSlotsScarce: Bool {
+        rooms.map(\.server).allSatisfy {
+            freeSlots(of: $0) <= Self.scarceSlots
+                && !planner.map.mayAddSlots(on: $0.key, diskType: destination.firstDiskType)
         }
-        let free = servers.map { map.capacity(of: $0.key, diskType: type).freeVolumes }
-        guard free.allSatisfy({ $0 <= Self.scarceSlots }) else { return nil }
-        // Each distinct number of free slots is tried as the minimum, from the highest down, until
-        // the servers that reach it can hold all replicas.
-        return Set(free).filter { $0 > 0 }.sorted(by: >).lazy
-            .map { least in zip(servers, free).filter { $1 >= least }.map(\.0) }
-            .first(where: canPlace)
+    }
+
+    private func freeSlots(of server: ConnectedServer) -> Int {
+        planner.map.capacity(of: server.key, diskType: destination.firstDiskType).freeVolumes
+    }
+
+    /// Returns the fewest servers with the most free slots that can take the volume.
+    private func withMostSlots(among servers: [ConnectedServer]) -> [ConnectedServer]? {
+        let ranked = servers.filter { freeSlots(of: $0) > 0 }
+            .sorted { freeSlots(of: $0) > freeSlots(of: $1) }
+        return ranked.indices.lazy.map { Array(ranked[...$0]) }.first(where: canPlace)
+    }
+
+    /// Whether another copy has been admitted, and its volume has not been created yet.
+    private var isPlacementPending: Bool {
+        entries.contains {
+            $0.isHeld(at: now) && !$0.volume.isStalled
+                && planner.map.replicas(of: $0.volume.id).isEmpty
+        }
     }
 
     /// Returns whether the servers span enough racks and data centers for the replication.
@@ -138,6 +148,8 @@ struct ArrivalPlanner<Map: ClusterMap> {
     func delay(remainingBytes: UInt64) -> ArrivalReply? {
         // A new leader does not know the free room until its servers have reconnected.
         guard !planner.conditions.isWarmingUp else { return ArrivalReply(count: 0) }
+        // Two volumes that are placed at once would both choose the servers with the most slots.
+        if isPlacementPending, areSlotsScarce { return ArrivalReply(count: 0) }
         guard servers(with: .ample) == nil else { return nil }
         var delay = ArrivalReply(count: 0)
         let isArriving = entries.contains { $0.isHeld(at: now) && !$0.volume.isStalled }
