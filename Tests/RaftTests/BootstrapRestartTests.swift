@@ -93,7 +93,7 @@ struct BootstrapRestartTests {
         let subject = Subject(memberOf: [1, 2, 3], .none)
         #expect(subject.has(.startCore(Sample.identity)))
         let line = subject.said.first { $0.severity == .warning }
-        #expect(line?.text.contains("weed raft recover") == true)
+        #expect(line?.text.contains("weed help raft recover") == true)
         #expect(line?.text.contains("has 3 members") == true)
         #expect(!Subject(memberOf: [1], .none).said.contains { $0.severity == .warning })
     }
