@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test func aLoneServerDrainsADiskAndSurvivesAPowerCut() {
-        World.play(racks: [1], directories: 2, catching: [.moveSync]) { world in
+        World.play(racks: [1], directories: 2, seeds: 1...16, catching: [.moveSync]) { world in
             let id = try world.makeVolume(0, on: [0])
             let machine = world.machines[0]
             let old = machine.directory(of: id)

@@ -27,6 +27,10 @@ final class FileVersion: @unchecked Sendable {
     var isStray = false
     /// Whether it is a delete that has found its file.
     var hasRemovedFile = false
+    /// The servers that have stored it for its client.
+    var writers: Set<String> = []
+    /// Whether the primary has deleted a partial write of it, and its coordinator has then repeated it.
+    var wasUndone = false
 
     init(_ number: Int, _ file: FileID, isDelete: Bool, on site: SimulatedSite) {
         self.number = number
@@ -167,6 +171,8 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     private func checkDestruction(of old: FileVersion, by new: FileVersion?) {
         guard old.acknowledgedAt != nil, !old.isReleased, !deletedVolumes.contains(old.file.volume)
         else { return }
+        // The standby may repeat both steps of the primary, and invariant 1 limits the time between them.
+        if old.wasUndone, new == nil { return mirror.count("copies of undone writes") }
         let later = (histories[old.file] ?? []).filter {
             $0.number > old.number || $0.acknowledgedAt == nil
         }

@@ -79,6 +79,10 @@ struct SiteChange: Change {
                     result.value = $0.map { _ in }
                 }
                 version.writtenAt = max(version.writtenAt, volume.lastAppend)
+                if case .success = result.value {
+                    let isFirst = version.writers.insert(server.name).inserted
+                    if !isFirst, before == nil { version.wasUndone = true }
+                }
             case .copy(let copy):
                 copy.apply(to: volume, isRepeated: isRepeated) { result.value = $0.map { _ in } }
                 if case .success = result.value {
