@@ -140,9 +140,13 @@ final class MergeLog {
                 && openings[id, default: []].contains {
                     $0.contents[key] == winner && $0.lastAppend >= won
                 }
+            // A restored disk has lost the change's record, even if an earlier one has the same content.
+            let unrestored = right.filter {
+                ($0.rolledBackAt ?? -1) < began || ($0.times[key] ?? .max) >= began
+            }
             let isRepeated = changes.contains {
                 $0.began == began && ($0.isDelete || $0.restoration != nil)
-                    && $0.recordedOn.isDisjoint(with: right.map(\.disk))
+                    && $0.recordedOn.isDisjoint(with: unrestored.map(\.disk))
             }
             guard isRedated || isRepeated else { continue }
             if case .file(let number) = winner, world.oracle.operations[number].ended == 0 {

@@ -86,8 +86,10 @@ extension World {
             history.rolledBack.formUnion(
                 (history.row?.members ?? []).filter { !before.contains($0) })
         }
+        // Recovered masters begin an adoption with the members of an outdated row.
+        let isAdopted = history.isUnprotected || history.row?.stage == .adopting
         for member in history.row?.members ?? [] where !before.contains(member) {
-            guard history.isUnprotected || history.rolledBack.contains(member) else { continue }
+            guard isAdopted || history.rolledBack.contains(member) else { continue }
             machine(with: member).map { noteLackingKeys(of: id, on: $0) }
         }
         review(id)
