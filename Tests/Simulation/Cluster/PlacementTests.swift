@@ -43,6 +43,40 @@ import Testing
         }
     }
 
+    @Test func aMoveStopsIfItsVolumeEntersCompatibilityMode() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.submit(.move(from: world.key(0), to: world.key(2)), id)
+            try world.wait(for: "the copy") { world.steps(of: id).contains("catchUp") }
+            // The lock holds the move between its catch-up and its switch.
+            world.leader?.lockHolder = "a tool"
+            try world.run(for: 5 * second)
+            try world.put(0, in: id, on: 0)
+            let server = try #require(world.machines[1].server)
+            let change = world.oracle.begin(id, key: 1, isDelete: false, on: server)
+            server.receiveWithoutEpoch(change) { _ in world.oracle.end(change) }
+            try world.wait(for: "the divergence") {
+                world.register.catalog[id]?.hasDiverged == true
+            }
+            world.leader?.lockHolder = nil
+            try world.run(for: 20 * second)
+            try world.expect(world.lookup(id).map(\.number) == [0, 1], "the old members")
+        }
+    }
+
+    @Test func membersInTwoUnfitDataCentersMoveToAThird() {
+        func places(_ centers: String...) -> [Location] {
+            centers.enumerated().map { Location(dataCenter: $1, rack: "rack\($0)") }
+        }
+        func target(of members: [Location]) -> String? {
+            Relocation(
+                ReplicaPlacement(stored: 10), members: members, pool: places("three", "three"),
+                isDrained: false)?.main.dataCenter
+        }
+        #expect(target(of: places("one", "two")) == "three")
+        #expect(target(of: places("one")) == nil)
+    }
+
     @Test func aLoneServerDrainsADiskAndSurvivesAPowerCut() {
         World.play(racks: [1], directories: 2, seeds: 1...16, catching: [.moveSync]) { world in
             let id = try world.makeVolume(0, on: [0])

@@ -14,14 +14,16 @@ struct Relocation {
     ///
     /// `pool` has the locations of the servers that can receive a replica. The rack must be in a
     /// data center that already has a member. If no rack there works, any data center is allowed if
-    /// all members are being drained (`isDrained`), or if the setting spans data centers anyway.
+    /// all members are being drained (`isDrained`), or if the setting or the members span data
+    /// centers anyway, as they can after a decode.
     init?(_ replication: ReplicaPlacement, members: [Location], pool: [Location], isDrained: Bool) {
         guard !replication.canComplete(members, from: pool) else { return nil }
         let possible = (members + pool).filter {
             replication.fit(members + pool, main: $0) == replication.copies
         }
         let near = possible.filter { main in members.contains { $0.dataCenter == main.dataCenter } }
-        let mayLeave = isDrained || replication.otherDataCenters > 0
+        let isScattered = Set(members.map(\.dataCenter)).count > 1
+        let mayLeave = isDrained || isScattered || replication.otherDataCenters > 0
         let nearest = (near.isEmpty && mayLeave ? possible : near).max {
             replication.fit(members, main: $0) < replication.fit(members, main: $1)
         }

@@ -47,6 +47,11 @@ struct JobRun: Sendable {
 
     var id: VolumeID { job.volume }
 
+    /// Whether the previous step has caught a replica up while the members took further changes.
+    var followsCatchUp: Bool {
+        if case .catchUp = steps[..<position].last { true } else { false }
+    }
+
     /// Runs a job to completion, and returns its error if it failed.
     static func run(_ job: Job, _ environment: any ClusterEnvironment) async -> StepError? {
         var run = JobRun(job: job, environment: environment)

@@ -57,7 +57,10 @@ extension Reconfiguration {
     func enterCompatibility(
         applying change: MemberChange, hasDiverged: Bool = false
     ) async throws(StepError) {
-        guard change.retire.isEmpty, change.transition == nil, change.domain == nil else {
+        // Only a fence gives a new member the changes that it has missed since its catch-up.
+        let needsFence = change.add != nil && job.followsCatchUp
+        guard !needsFence, change.retire.isEmpty, change.transition == nil, change.domain == nil
+        else {
             throw StepError(.stale, "volume \(id) has entered compatibility mode")
         }
         let added = change.add == nil ? nil : added
