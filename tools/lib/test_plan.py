@@ -29,8 +29,8 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
 # These Swift tests have steps of their own. The step of a target runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|rulesHold)"
-SIMULATOR_TESTS = "/(plantedBugsAreCaught|unevenClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold)"
+SIMULATOR_TESTS = "/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 # These take minutes without optimization, so they run in the system suite.
 YEARS_PLANT_TESTS = "YearsSimulationTests/plantedBugsAreCaught"
 SEAWEEDFS_TESTS = r"\.SeaweedFS(Master|Peers|VolumeServer)Tests/"
@@ -233,7 +233,8 @@ def system() -> list[Step]:
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 1000", ("release",), Lane.BACKGROUND),
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
-        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-tier",), Lane.BACKGROUND),
+        Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-tier",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-unattended",), Lane.BACKGROUND),
         Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),

@@ -234,16 +234,31 @@ package struct Executor: Sendable {
     // MARK: Directories
 
     /// Keeps the catalog's list of data directories up to date, including when each was
-    /// disconnected.
+    /// disconnected or replaced.
     private func updateDirectoryRows() async throws(StepError) {
+        let repairDelay = try environment.withState { scheduler, _, _ in
+            scheduler.settings.repairDelay
+        }
         while true {
             let (catalog, servers, rows, conditions) = try environment.withState {
                 _, map, conditions in
                 let servers = map.connectedServers
                 return (map.catalog, servers, servers.map { map.directoryRows(of: $0) }, conditions)
             }
-            let changes = catalog.directoryChanges(Array(rows.joined()), conditions)
-            _ = await environment.commit(changes)
+            let connected = Array(rows.joined())
+            let ids = Set(connected.map(\.id))
+            let absent = catalog.directories.values.filter { !ids.contains($0.id) }
+            // The catalog does not say where shards are, so every absent directory counts.
+            let replacements = repairDelay.map {
+                DiskReplacements(catalog, conditions, repairDelay: $0)
+            }
+            let areLost =
+                replacements?.explainAbsence(of: absent.map(\.id)) == true
+                && !servers.contains(where: \.isSilent)
+            try environment.withState { scheduler, _, _ in scheduler.areMissingShardsLost = areLost
+            }
+            _ = await environment.commit(
+                catalog.directoryChanges(connected: connected, absent: absent, conditions))
             // Wake early to record a new server, because a later leader waits only for the servers
             // that the catalog lists.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
@@ -319,16 +334,23 @@ package struct Executor: Sendable {
 }
 
 extension Catalog {
-    fileprivate func directoryChanges(_ connected: [DirectoryRow], _ conditions: Conditions)
+    fileprivate func directoryChanges(
+        connected: [DirectoryRow], absent: [DirectoryRow], _ conditions: Conditions
+    )
         -> [CatalogChange]
     {
         var rows = connected.filter { directories[$0.id] != $0 }
-        if !conditions.isWarmingUp {
-            let ids = Set(connected.map(\.id))
-            for var row in directories.values where row.lastSeen == 0 && !ids.contains(row.id) {
-                row.lastSeen = max(1, conditions.wallSeconds)
-                rows.append(row)
+        // A known directory that appears at another's address has only swapped addresses with it.
+        let new = rows.filter { directories[$0.id] == nil && !$0.path.isEmpty }
+        let takenPlaces = Set(new.map { [$0.url, $0.path] })
+        let now = max(1, conditions.wallSeconds)
+        for old in absent {
+            var row = old
+            if row.lastSeen == 0, !conditions.isWarmingUp { row.lastSeen = now }
+            if row.replacedAt == nil, takenPlaces.contains([row.url, row.path]) {
+                row.replacedAt = now
             }
+            if row != old { rows.append(row) }
         }
         return rows.sorted { $0.id < $1.id }.prefix(Scheduler.pageLimit).map { .putDirectory($0) }
     }

@@ -173,6 +173,9 @@ final class Coordination: Sendable {
                 noteRefusal(by: first)
                 return finish(.failure(.replicas("\(first): \(reason)")))
             }
+            if case .failure(.wrongEpoch) = reply {
+                return recover(AttemptResult(nil, [(first, reply)]), in: epoch)
+            }
             recordReplies(1, epoch) { $0.replies.append((first, reply)) }
             apply(stamp, isRepeated: isRepeated, with: peers.filter { $0 != first })
         }
@@ -264,7 +267,7 @@ final class Coordination: Sendable {
             host.monitor.suspect(peer) { [host] in host.isPeer(peer) }
         }
         if let newest = combined.newest { host.versions.withLock { $0.learn(newest) } }
-        if let error = combined.localError {
+        if let error = combined.localError, !hasWithdrawn(after: error) {
             // If a retry fails its precondition, a newer change has overwritten the first attempt.
             // The newer change either reaches all members or suspends the epoch itself, so the
             // partly applied first attempt is no longer a reason to suspend the epoch.
@@ -283,6 +286,12 @@ final class Coordination: Sendable {
         let span = UInt64(1) << UInt64(min(progress.withLock { $0.repetitions }, 7))
         let pause = combined.endsEpoch ? 0 : host.environment.random() % span
         host.environment.after(.milliseconds(pause)) { [self] in attempt() }
+    }
+
+    /// Returns whether the local disk has failed the change, and the other members may take it.
+    private func hasWithdrawn(after error: ChangeError) -> Bool {
+        guard case .local(let cause) = error, !cause.isRefusal else { return false }
+        return !host.withdraw(replica.volume).isEmpty
     }
 
     private func deadline() -> Duration {

@@ -11,6 +11,8 @@ import Synchronization
 final class Replica: Sendable {
     /// The maximum number of requests that wait for one replica to become active.
     static let waiterLimit = 4096
+    /// The least time between two attempts of an unwritable replica to be excluded.
+    private static let withdrawalInterval = Duration.seconds(5)
 
     struct State {
         /// Announces the changes of the fields that heartbeats report.
@@ -61,6 +63,8 @@ final class Replica: Sendable {
         /// Up to the time `until`, each change is sent to this member first. If it refuses again,
         /// no replica has been changed.
         var refusal: (peer: String, until: Duration)?
+        /// The time until which ``Replica/withdraw(now:)`` ends no further epoch.
+        var nextWithdrawal: Duration?
         var drainWaiters: [@Sendable () -> Void] = []
         /// The requests that wait for a state update, oldest first.
         var waiters: [(id: UInt64, wake: @Sendable () -> Void)] = []
@@ -226,6 +230,26 @@ final class Replica: Sendable {
             }
             state.status.phase = .suspended
             return true
+        }
+    }
+
+    /// Ends the epoch if this replica cannot write and two others could go on without it.
+    ///
+    /// - Returns: The servers that may take a change in its place. There are none if the leader has
+    ///   just kept the replica as a member, so that the change is refused at once.
+    func withdraw(now: Duration) -> [String] {
+        guard volume.isReadOnly, !volume.isMarkedReadOnly else { return [] }
+        let isIncomplete = volume.isIncomplete
+        return state.withLock { state in
+            if let standby = state.standby, !standby.isMember { return standby.witnesses }
+            guard !isIncomplete, let others = state.otherMembers, others.count > 1 else {
+                return []
+            }
+            guard state.status.phase == .active else { return others }
+            guard (state.nextWithdrawal ?? now) <= now else { return [] }
+            state.nextWithdrawal = now + Replica.withdrawalInterval
+            state.status.phase = .suspended
+            return others
         }
     }
 

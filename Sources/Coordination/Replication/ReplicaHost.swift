@@ -192,6 +192,15 @@ package final class ReplicaHost: Sendable {
             .attempt()
     }
 
+    /// Asks the leader to go on without a replica that has to refuse a change, if that can help.
+    ///
+    /// - Returns: The servers that may take the change instead.
+    package func withdraw(_ volume: Volume) -> [String] {
+        let others = replica(volume)?.withdraw(now: environment.now) ?? []
+        if !others.isEmpty { environment.statusChanged() }
+        return others
+    }
+
     /// Returns permission to write directly to a volume that has only one replica.
     ///
     /// Returns `nil` if the caller must use `submit` instead.
@@ -318,7 +327,13 @@ package final class ReplicaHost: Sendable {
             if let newest = versions.withLock({ $0.accept(stamp.version, of: ref) }) {
                 return finish(.failure(.superseded(newest)))
             }
-            apply { finish($0.mapError(ChangeError.local)) }
+            apply { result in
+                // The coordinator repeats a change that has met the end of an epoch.
+                if case .failure(.readOnly) = result, !self.withdraw(replica.volume).isEmpty {
+                    return finish(.failure(.wrongEpoch(ref.volume)))
+                }
+                finish(result.mapError(ChangeError.local))
+            }
         }
         if !isQueued { completion(.failure(.local(.overloaded(ref.volume)))) }
     }

@@ -40,6 +40,7 @@ extension WriteHandler {
         }
         // Fail before reading the body: it may be large, and the disk may be full or failing.
         if let reason = volume.readOnlyReason {
+            if !head.isReplicate, forwardPastUnwritable(volume, request, exchange) { return }
             counters.count(counters.failures)
             let error = NeedleError.readOnly(volume.id, reason: reason)
             if let stall = volume.monitor?.stall(in: error) {

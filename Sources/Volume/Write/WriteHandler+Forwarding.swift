@@ -36,6 +36,17 @@ extension WriteHandler {
         }
     }
 
+    /// Forwards an upload if other members may go on without the local replica; returns whether it did.
+    func forwardPastUnwritable(_ volume: Volume, _ request: HTTPRequest, _ exchange: Exchange)
+        -> Bool
+    {
+        guard Forwarding.hops(in: request.query) < Forwarding.hopLimit else { return false }
+        let others = replicas.withdraw(volume)
+        guard !others.isEmpty else { return false }
+        proxyWrite(request, exchange, volume.id, to: others.shuffled()[...])
+        return true
+    }
+
     /// Relays an upload to the first of `locations` that accepts a connection.
     private func proxyWrite(
         _ request: HTTPRequest, _ exchange: Exchange, _ volume: VolumeID,

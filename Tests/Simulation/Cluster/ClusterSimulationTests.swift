@@ -16,14 +16,14 @@ import Testing
     }
 
     enum Kind {
-        case usual, uneven, withRules, mirrored, tiered
+        case usual, uneven, withRules, mirrored, tiered, unattended
 
         /// Returns the world at the end of the run.
         func run(seed: UInt64, plant: Plant?) -> World {
             let isEncoding: Bool
             switch self {
             case .usual: isEncoding = plant == nil && hasErasure(seed)
-            case .uneven, .tiered: isEncoding = true
+            case .uneven, .tiered, .unattended: isEncoding = true
             case .withRules: isEncoding = seed % 3 == 0
             case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
             }
@@ -33,7 +33,11 @@ import Testing
                 world.tier = TierOperator(world)
                 world.rules = seed % 5 == 0 ? RuleOperator(world) : nil
             }
-            if self == .uneven { UnevenCluster(world).run() } else { try? world.run() }
+            switch self {
+            case .uneven: UnevenCluster(world).run()
+            case .unattended: UnattendedCluster(world).run()
+            case .usual, .withRules, .mirrored, .tiered: try? world.run()
+            }
             return world
         }
     }
@@ -105,10 +109,16 @@ import Testing
 
     @Test(arguments: [Plant.storedGoal, .minFreeSpace, .ownDisks, .host])
     func unevenClustersCatchPlantedBugs(_ plant: Plant) throws {
-        let failures = Self.run(1..<201, .uneven, plant: plant).failures
-        let (seed, violation) = try #require(
-            failures.min { $0.seed < $1.seed }, "it was not caught")
-        print("planted bug \(plant): seed \(seed): \(violation)")
+        try Self.requireCatch(of: plant, .uneven)
+    }
+
+    @Test func unattendedClustersHold() {
+        #expect(Self.runChosen(count: 20, .unattended).1.failures.map(\.seed) == [])
+    }
+
+    @Test(arguments: [Plant.lostResumption, .lostReplacement, .hiddenReadOnly, .unplannedWork])
+    func unattendedClustersCatchPlantedBugs(_ plant: Plant) throws {
+        try Self.requireCatch(of: plant, .unattended)
     }
 
     @Test func rulesHold() {
@@ -142,7 +152,11 @@ import Testing
 
     @Test(arguments: Plant.allCases.filter { !$0.disturbances.isEmpty })
     func plantedBugsAreCaught(_ plant: Plant) throws {
-        let failures = Self.run(1..<201, plant: plant).failures
+        try Self.requireCatch(of: plant, .usual)
+    }
+
+    private static func requireCatch(of plant: Plant, _ kind: Kind) throws {
+        let failures = run(1..<201, kind, plant: plant).failures
         let (seed, violation) = try #require(
             failures.min { $0.seed < $1.seed }, "it was not caught")
         print("planted bug \(plant): seed \(seed): \(violation)")

@@ -97,11 +97,14 @@ import Testing
     @Test func aDeleteCountsAsAChangeAndKeepsVacuumOff() {
         World.play(racks: [3], repairDelay: .seconds(2), catching: [.uniqueDeletes]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
+            try world.put(1, in: id, on: 0)
             world.machines[0].takeBackup()
             try world.delete(0, in: id, on: 0)
             world.machines[1].stop()
             try world.restoreSnapshot(on: 0)
             try world.waitForHealth(of: id)
+            // Until the first vacuum, the leader would merge the late replica by itself.
+            try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)
             world.machines[1].start()
             try world.wait(for: "a report") { world.health(of: id)?.has(.uniqueFiles) == true }
             let vacuum = try? world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)

@@ -34,7 +34,7 @@ import Testing
             world.machines[2].start()
             try world.run(for: 2 * second)
             try world.setRule([.encodeAfter: "1s", .shards: "4+2"])
-            try world.run(for: 10 * second)
+            try world.run(for: DiskReplacements.shardDelay.ticks - 3 * second)
             try world.expect(world.shards[new].files.isEmpty, "no encode before the repair")
             try world.expect(world.rules?.report(of: new).obstacle != nil, "an obstacle")
             try world.expect(

@@ -55,8 +55,8 @@ import Testing
             let server = try #require(world.machines[1].server)
             let change = world.oracle.begin(id, key: 1, isDelete: false, on: server)
             server.receiveWithoutEpoch(change) { _ in world.oracle.end(change) }
-            try world.wait(for: "the divergence") {
-                world.register.catalog[id]?.hasDiverged == true
+            try world.wait(for: "the new mode") {
+                world.register.catalog[id]?.mode == .compatibility
             }
             world.leader?.lockHolder = nil
             try world.run(for: 20 * second)

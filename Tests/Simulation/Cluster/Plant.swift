@@ -104,6 +104,16 @@ enum Plant: String, CaseIterable, Sendable {
     case outdatedMember
     /// A disk is not probed while it is idle.
     case idleProbe
+    /// The catalog does not keep how a volume has resumed without a late member.
+    case lostResumption
+    /// The catalog does not keep that a disk was replaced.
+    case lostReplacement
+    /// A late member is merged although the others have vacuumed their deletes.
+    case lateMerge
+    /// Heartbeats hide that a replica cannot write.
+    case hiddenReadOnly
+    /// The leader forgets that a volume was healthy when its job began.
+    case unplannedWork
 
     /// Replicas always report their objects as readable.
     case objectStatus
@@ -238,6 +248,9 @@ enum Plant: String, CaseIterable, Sendable {
         case .successor, .gate, .resumption: [7]
         case .roles: [5, 7]
         case .probe: [8]
+        case .lostResumption, .lostReplacement: [24]
+        case .hiddenReadOnly: [25]
+        case .unplannedWork: [26]
         // A decoded volume breaks no invariant, so the script has to notice it.
         case .toolCopy: [0]
         case .acceptedLoss: [7]
@@ -416,6 +429,10 @@ extension World {
     /// What Raft makes of a proposal; nothing if its leader was deposed.
     func planted(_ change: CatalogChange, by proposer: Leader) -> CatalogChange? {
         checkAudit(change, by: proposer)
+        if plant == .lostReplacement, case .putDirectory(var row) = change {
+            row.replacedAt = nil
+            return .putDirectory(row)
+        }
         guard plant != nil, case .put(var row) = change else {
             return proposer === leader ? change : nil
         }
@@ -432,6 +449,11 @@ extension World {
             return nil
         }
         plantRetirement(in: &row, by: proposer)
+        if plant == .lostResumption { row.resumption = nil }
+        if plant == .lateMerge {
+            let vacuumed = row.members.map { Resumption.dataFile(in: $0, revision: 1) }
+            row.resumption?.dataFiles = vacuumed
+        }
         if plant == .ruleReplication, proposer.scheduler.running[row.id]?.followsRule == true,
             let replication = proposer.catalog.rules.rule(for: row.collection)?.replication
         {

@@ -71,6 +71,10 @@ struct Reporter {
             var info =
                 world.rules?.planted(volume.info, on: machine) ?? world.plantedInfo(of: volume)
             info.diskID = UInt32(number)
+            if world.plant == .hiddenReadOnly {
+                info.readOnlyReason = nil
+                info.readOnlyCanDelete = false
+            }
             replicas[volume.id] = ListedReplica(
                 info: info, status: world.planted(status, of: volume.id, at: server))
             if volume.hold != .none { report.condition.heldVolumes.insert(volume.id) }
@@ -90,6 +94,8 @@ struct Reporter {
             let slots = isFull ? replicaCounts[number] : machine.slotLimits[type] ?? Self.usualSlots
             report.directorySlots.append(DirectorySlots(diskType: type, maxVolumes: slots))
             var room = world.planted(machine.room(in: number))
+            // The leader tells a full disk from a read-only one by its reserve.
+            if server.space.reason != nil { room.lendsReserve = !server.hasReadOnlyDisk }
             if isClosed { room.isOpen = false }
             report.rooms.append(room)
             guard !isClosed else { continue }

@@ -29,23 +29,35 @@ import Testing
                 machine.start()
                 try world.run(for: 5 * second)
             }
-            try world.expect(world.leader?.scheduler.resumptions[id] == nil, "no obsolete digest")
+            try world.expect(world.register.catalog[id]?.resumption == nil, "no obsolete digest")
         }
     }
 
-    @Test func aLateMemberKeepsWhatTheRestoredOnesLack() {
-        World.play(racks: [3], repairDelay: .seconds(10), catching: [.resumption]) { world in
-            let id = try world.makeVolume(1, on: [0, 2])
-            world.machines[0].takeBackup()
+    /// After a vacuum, a merge could bring deleted files back, so an operator has to decide.
+    @Test(arguments: [1, 2], [false, true])
+    func aLateMemberKeepsWhatTheRestoredOnesLack(others: Int, isVacuumed: Bool) {
+        let plants: [Plant] = isVacuumed ? [.resumption, .lateMerge] : [.resumption]
+        World.play(racks: [4], repairDelay: .seconds(30), catching: plants) { world in
+            let id = try world.makeVolume(UInt8(others), on: Array(0..<others) + [3])
+            for number in 0..<others { world.machines[number].takeBackup() }
             try world.put(0, in: id, on: 0)
-            let wanted = world.contents(id, on: 2)
-            world.machines[2].cutPower()
-            try world.restoreSnapshot(on: 0)
-            try world.run(for: 40 * second)
-            world.machines[2].start()
+            let own = world.contents(id, on: 3)
+            for number in world.holders(of: id) { world.machines[number].crash() }
+            for number in 0..<others { try world.restoreSnapshot(on: number) }
+            try world.run(for: 60 * second)
+            try world.delete(1, in: id, on: 0)
+            if isVacuumed { try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id) }
+            world.elect(after: second)
+            world.machines[3].start()
             try world.run(for: 20 * second)
-            try world.expect(world.contents(id, on: 2) == wanted, "the overwrite")
-            try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "its report")
+            try world.expect(world.contents(id, on: 0)?[1] == .absent, "the later delete")
+            if isVacuumed {
+                try world.expect(world.contents(id, on: 3) == own, "the overwrite")
+                try world.expect(world.health(of: id)?.has(.uniqueFiles) == true, "its report")
+            } else {
+                try world.waitForOrder(id)
+                try world.expect(world.contents(id, on: 0)?[0] == own?[0], "the merged overwrite")
+            }
         }
     }
 

@@ -53,7 +53,7 @@ extension Server {
                 var reply = try await host.perform(directive)
                 if world.plant == .resumption, world.leader?.scheduler.running[id]?.kind == .compare
                 {
-                    reply.digest = world.leader?.scheduler.resumptions[id]?.digest
+                    reply.digest = world.register.catalog[id]?.resumption?.digest
                 }
                 reply.status = world.planted(reply.status, of: id, at: self)
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")

@@ -34,6 +34,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     var merging: Set<VolumeID> = []
     private var isStopping = false
     let space = SpaceGate()
+    var hasReadOnlyDisk = false
     var connection: Connection?
     private lazy var reporter = Reporter(of: self)
     var isHeartbeatDue = false

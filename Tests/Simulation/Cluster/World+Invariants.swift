@@ -396,6 +396,8 @@ extension World {
             fail(5, "volume \(id) is healthy, although \(dead.address.host) cannot read its disk")
         }
         checkKeys(of: id)
+        // A job's reconfiguration may be about to undo a failed change, or to add a thin replica.
+        guard health(of: id)?.isInTransition == false else { return checkTransition(of: set) }
         shards.checkHealthy(set, leader)
         let members = folded(set.row).members.compactMap { machine(with: $0)?.server?.contents(id) }
         guard members.count >= set.wanted else {
@@ -409,6 +411,17 @@ extension World {
             guard intact.contains(where: { $0 != intact[0] }) else { continue }
             fail(5, "volume \(id) is healthy, but its members have \(intact) under key \(key)")
         }
+    }
+
+    /// A volume that is healthy in the middle of a job has the copies of its plain replication.
+    private func checkTransition(of set: ReplicaSet) {
+        let count = folded(set.row).members.count {
+            machine(with: $0)?.server?.contents(set.id) != nil
+        }
+        guard count < min(set.wanted, set.row.encodings.plainReplication?.copies ?? .max) else {
+            return
+        }
+        fail(5, "volume \(set.id) is healthy with \(count) replicas during a job")
     }
 
     /// A volume is not healthy for long while every change fails over a member's token key.

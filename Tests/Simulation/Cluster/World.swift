@@ -354,6 +354,7 @@ extension VolumeRow {
             isResizing: isResizing, hasDiverged: hasDiverged, replicas: replicas)
         row.revision = revision
         row.encodings = encodings
+        row.resumption = resumption
         return row
     }
 
@@ -364,7 +365,10 @@ extension VolumeRow {
         let listed = encodings.listed.map {
             "\($0.encoding.id.short) \($0.encoding.ratio?.description ?? "objects") \($0.isReady ? "ready" : "pending")"
         }
-        let parts = roles + listed + encodings.retired.map { "\($0.short) retired" }
+        let late = (resumption?.late ?? []).map {
+            "\(world.machine(with: $0)?.address.host ?? "gone") late"
+        }
+        let parts = roles + late + listed + encodings.retired.map { "\($0.short) retired" }
         return "volume \(id) \(replication) \(stage) \(mode) epoch \(memberEpoch)/\(epoch) "
             + (hasDiverged ? "diverged " : "") + (isResizing ? "resizing " : "")
             + parts.joined(separator: ", ")

@@ -24,7 +24,7 @@ extension Advice {
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
             scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
-            protection.givenUpHosts, protection.readsOnly,
+            shards.postponedWork, protection.givenUpHosts, protection.readsOnly,
         ]
         return (unreadable + atRisk + others).compactMap(\.self)
     }
@@ -42,6 +42,10 @@ extension Advice {
         var stopped = Set<String>()
         var others: [(id: VolumeID, reason: String)] = []
         for volume in volumes {
+            let leftovers = volume.set.isActive ? volume.set.leftovers : []
+            others += leftovers.filter(\.isUnwritable).map {
+                (volume.set.id, "changes go on without \($0.server.url), which cannot write")
+            }
             for member in volume.set.awaited {
                 let id = volume.set.id
                 let url = view.url(of: member)
@@ -331,16 +335,25 @@ extension Advice {
             ? "They cannot be merged while the shards that hold them are missing. "
                 + inspection(of: discard.named)
             : merge.offer("To keep them")
+        var remedy =
+            "Its files may be lost writes or deletes, or may have been deleted or overwritten since. "
+            + options + ". " + discard.sentence("To discard them")
+        if first.issue.directory.map(first.volume.set.isLate) == true,
+            merge.commands != discard.commands
+        {
+            remedy =
+                "It was away when the others restarted. Unless their disks were restored from snapshots, "
+                + "its files were deleted or overwritten since, or never acknowledged. "
+                + discard.offer("To discard them") + ". "
+                + merge.sentence("If disks were restored, keep them")
+        }
         return HealthIssue(
             .attention,
             title(.uniqueFiles, "has", "have", "an unlisted replica with files of its own"),
             reasons: found.map {
                 "volume \($0.volume.set.id): \(Quantity.count(Int(clamping: $0.issue.count), "file")) only on \($0.url)"
             }.limited,
-            remedy:
-                "Lookups leave it out. Its files may be lost writes or deletes, or may have been deleted "
-                + "or overwritten since. " + options
-                + ". " + discard.sentence("To discard them"))
+            remedy: "Lookups leave it out. " + remedy)
     }
 
     private var uncompared: HealthIssue? {

@@ -37,11 +37,14 @@ struct Advice {
         volume.issues.first { $0.kind == kind }.map { remedies.commands(for: $0, of: volume) } ?? []
     }
 
-    /// Returns the remedy for a volume and all examples that have its setting and need the same.
+    /// Returns the remedy for a volume and all examples that need the same.
     func remedy(_ kind: VolumeIssue.Kind, of volume: VolumeHealth) -> RemedyText? {
         let wanted = commands(kind, of: volume)
+        // The advice for a blocked repair names one replication setting.
+        let namesSetting = kind == .underReplicated && !volume.mayBeStale
         let alike = examples(kind).filter {
-            $0.set.row.replication == volume.set.row.replication && commands(kind, of: $0) == wanted
+            (!namesSetting || $0.set.row.replication == volume.set.row.replication)
+                && commands(kind, of: $0) == wanted
         }
         return RemedyText(self, kind, alike, wanted)
     }

@@ -19,6 +19,8 @@ package struct DirectoryRow: Sendable, Hashable {
     package var rack = ""
     /// When a leader last saw the directory, in Unix seconds; 0 while it is connected.
     package var lastSeen: UInt64 = 0
+    /// When a new directory took this one's address and path, in Unix seconds.
+    package var replacedAt: UInt64?
     /// The volumes of which the directory has shards in SeaweedFS's format.
     ///
     /// These volumes have no row until they are converted, because release 0.2 could not read one.

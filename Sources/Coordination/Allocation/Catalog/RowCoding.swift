@@ -46,8 +46,9 @@ struct RowWriter {
         put(row.memberEpoch)
         put(row.collection)
         put(row.diskType)
-        put(UInt64(row.replicas.count))
-        for replica in row.replicas {
+        let replicas = row.replicas + (row.resumption.map(ResumptionCoding.entries) ?? [])
+        put(UInt64(replicas.count))
+        for replica in replicas {
             put(replica.directory)
             put(byte: replica.role.rawValue)
         }
@@ -83,7 +84,8 @@ struct RowWriter {
             put(UInt64(row.grpcPort))
         }
         // Release 0.2 rejects additional fields, but accepts any text as the server's id.
-        let server = row.unconvertedVolumes.reduce(into: row.serverID) { $0 += "\0\($1)" }
+        var server = row.unconvertedVolumes.reduce(into: row.serverID) { $0 += "\0\($1)" }
+        if let time = row.replacedAt { server += "\0r\(time)" }
         for text in [row.name, server, row.url, row.path, row.dataCenter, row.rack] {
             put(text)
         }
@@ -234,12 +236,14 @@ struct RowReader {
             replicas.append(
                 CatalogReplica(directory, try checked(CatalogReplica.Role(rawValue: role))))
         }
+        let resumption = ResumptionCoding.take(from: &replicas)
         var row = VolumeRow(
             id: id, collection: collection, replication: replication, ttl: ttl, diskType: diskType,
             stage: try checked(VolumeRow.Stage(rawValue: stage)),
             mode: try checked(VolumeMode(rawValue: mode)), epoch: epoch, memberEpoch: memberEpoch,
             isResizing: flags & 1 != 0, hasDiverged: flags & 2 != 0, replicas: replicas)
         row.revision = revision
+        row.resumption = resumption
         if flags & 4 != 0 { row.encodings = try encodings() }
         return row
     }
@@ -278,11 +282,14 @@ struct RowReader {
             grpcPort = try number()
             name = try text()
         }
-        // The ids of unconverted volumes are appended to the server's id, each after a zero byte.
+        // Later fields are appended to the server's id, each after a zero byte.
         let server = try text().split(
             separator: "\0" as Character, omittingEmptySubsequences: false)
         var row = DirectoryRow(name: name, serverID: String(server[0]), url: try text())
         row.unconvertedVolumes = server.dropFirst().compactMap { VolumeID($0) }
+        row.replacedAt = server.dropFirst().last { $0.first == "r" }.flatMap {
+            UInt64($0.dropFirst())
+        }
         row.publicURL = publicURL
         row.grpcPort = try checked(UInt16(exactly: grpcPort))
         row.id = id

@@ -69,6 +69,10 @@ package struct VolumeRow: Sendable, Hashable {
     /// The listed replicas, at most one per directory.
     package private(set) var replicas: [CatalogReplica]
     package var encodings = VolumeEncodings()
+    /// What is known of the replicas that were given up without a witness.
+    ///
+    /// Like the roles of former members, it is evidence only while a member vouches.
+    package var resumption: Resumption?
 
     /// Creates a row in any state, as it is stored.
     package init(
@@ -113,6 +117,9 @@ package struct VolumeRow: Sendable, Hashable {
     package private(set) subscript(directory: DirectoryID) -> CatalogReplica.Role? {
         get { replicas.first { $0.directory == directory }?.role }
         set {
+            // Any verdict on a late replica, also that it is unknown, replaces the resumption's.
+            resumption?.late.removeAll { $0 == directory }
+            if resumption?.late.isEmpty == true { resumption = nil }
             guard self[directory] != newValue else { return }
             replicas.removeAll { $0.directory == directory }
             guard let newValue else { return }
@@ -173,6 +180,7 @@ extension VolumeRow {
     /// Only members and retired replicas stay listed, and no encoding does.
     package mutating func restartAdoption() {
         encodings.forget()
+        resumption = nil
         replicas.removeAll { $0.role != .member && $0.role != .retired }
         stage = .adopting
         mode = .compatibility
@@ -211,6 +219,7 @@ extension VolumeRow {
     /// Deletes the volume, which condemns its shards, its listed replicas and those in `others`.
     package mutating func delete(including others: [DirectoryID] = []) {
         stage = .deleted
+        resumption = nil
         endEpoch()
         encodings.retire(encodings.listed.map(\.encoding.id))
         for directory in others where self[directory] != .member { self[directory] = .redundant }
@@ -233,6 +242,7 @@ extension VolumeRow {
     package mutating func catchUp(past newest: Epoch) {
         epoch = newest + 1
         memberEpoch = newest + 1
+        resumption = nil
         encodings.forget()
     }
 
@@ -350,6 +360,7 @@ extension VolumeRow {
     /// changes that this one lacks.
     package mutating func accept(_ directory: DirectoryID, replication: ReplicaPlacement) {
         replicas = [CatalogReplica(directory, .member)]
+        resumption = nil
         stage = .established
         mode = replication.copies == 1 ? .single : .compatibility
         hasDiverged = false
@@ -400,6 +411,7 @@ extension VolumeRow {
 
     package mutating func unlistFormerMembers() {
         for directory in formerMembers { self[directory] = nil }
+        resumption = nil
     }
 
     /// Records the proof that the members have all changes of a non-member.

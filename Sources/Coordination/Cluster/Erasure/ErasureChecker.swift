@@ -31,7 +31,10 @@ struct ErasureChecker<Map: ClusterMap> {
         note.shardsMissingSince = hasMissing ? note.shardsMissingSince ?? now : nil
         if incomplete.isEmpty { note.isBeyondRepair = false }
         var isOverdue = false
-        if let since = note.shardsMissingSince, let delay = planner.scheduler.settings.repairDelay {
+        if let since = note.shardsMissingSince, var delay = planner.scheduler.settings.repairDelay {
+            if planner.scheduler.areMissingShardsLost {
+                delay = min(delay, DiskReplacements.shardDelay)
+            }
             let earliest = planner.conditions.isWarmingUp ? now + .seconds(1) : now
             isOverdue = note.hasReached(max(since + delay, earliest), now: now)
         }

@@ -12,6 +12,8 @@ package struct VolumeHealth: Sendable {
     package let note: VolumeSchedulingState?
     package let job: Job?
     package private(set) var issues: [VolumeIssue] = []
+    /// Whether ``issues`` leaves out some that are only stages of ``PlannedWork``.
+    private(set) var isInTransition = false
 
     package init(
         _ set: ReplicaSet, _ map: some ClusterMap, _ scheduler: Scheduler, _ conditions: Conditions
@@ -19,6 +21,13 @@ package struct VolumeHealth: Sendable {
         self.init(
             set, note: scheduler.notes[set.id], job: scheduler.running[set.id],
             acceptedID: map.acceptedVolumeID, conditions)
+        // A tool's lock can hold the work up for any time.
+        guard !issues.isEmpty, scheduler.plannedWork.contains(set.id),
+            conditions.lockHolder == nil || job?.yieldsToTools == false
+        else { return }
+        let work = PlannedWork(set: set, note: note, job: job)
+        isInTransition = issues.contains(where: work.explains)
+        issues.removeAll(where: work.explains)
     }
 
     /// Returns whether a volume is fully replicated, free of issues, and neither being created nor

@@ -38,6 +38,12 @@ struct ReplicaEvidence {
     /// Whether a replica has a newer epoch than the catalog, as after restoring the masters' state.
     var isCatalogOutdated: Bool { newestEpoch > self.set.row.epoch }
 
+    /// The newest epoch that an intact, responsive member has stored, or 0.
+    var newestStoredEpoch: Epoch {
+        self.set.responsive.compactMap(\.status).filter { !$0.isIncomplete }
+            .compactMap { Self.storedEpoch($0, authority: self.set.authority) }.max() ?? 0
+    }
+
     /// Whether a connected member *vouches*: it has every change that former members acknowledged.
     var doesMemberVouch: Bool { self.set.members.contains { $0.status.map(vouches) == true } }
 
@@ -112,10 +118,27 @@ extension ObservedReplica {
     /// It may have taken some before its last restart, and it does not remember those.
     var hasOpenedAlone: Bool { status.map { $0.phase == .single && !$0.isWitness } ?? false }
 
+    /// A number that names the replica's data file until its next compaction.
+    var dataFile: UInt64 { Resumption.dataFile(in: directory, revision: info.compactRevision) }
+
     /// Whether a member's files may have been swapped for others since its last activation.
     var mayBeForeign: Bool {
         guard let status, supports(.shards) else { return false }
         return !status.isWitness && (status.movedFrom != 0 || status.storedEpoch == 0)
+    }
+}
+
+extension Resumption {
+    fileprivate init(abandoningMissingOf set: ReplicaSet) {
+        let evidence = ReplicaEvidence(set)
+        // Former members lose their roles now, but their older epochs still prove them stale.
+        let stale = set.replicas.filter {
+            [.excluded, .redundant].contains($0.role)
+                && evidence.provesStale($0.directory, $0.observed)
+        }
+        self.init(
+            late: (set.missing + stale).map(\.directory), epoch: evidence.newestStoredEpoch,
+            dataFiles: set.responsive.map(\.dataFile))
     }
 }
 
@@ -135,7 +158,11 @@ extension VolumeRow {
     mutating func abandonMissing(of set: ReplicaSet) {
         let hasWitness = mode == .epochs && set.responsive.contains(where: \.isWitness)
         abandon(set.missing.map(\.directory), othersAreCurrent: hasWitness)
-        if !hasWitness { forgetEncodings(unusedBy: set.members) }
+        guard !hasWitness else { return }
+        forgetEncodings(unusedBy: set.members)
+        if mode == .epochs, !set.missing.isEmpty {
+            resumption = Resumption(abandoningMissingOf: set)
+        }
     }
 
     /// Makes a replica the only member, and its base the only ready encoding.

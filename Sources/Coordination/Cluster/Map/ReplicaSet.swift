@@ -171,11 +171,17 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     /// The absent replicas that the volume is waiting for.
     ///
     /// These are the missing members. If the row lists fewer members than required, disconnected
-    /// former members are included too.
+    /// former members and late replicas are included too.
     package var awaited: [Replica] {
-        let hasOpenPlace = !members.isEmpty && row.members.count < wanted
-        return missing
-            + replicas.filter { hasOpenPlace && $0.role == .excluded && $0.server == nil }
+        guard !members.isEmpty, row.members.count < wanted else { return missing }
+        let late = (row.resumption?.late ?? []).filter { replica(in: $0) == nil }
+        return missing + replicas.filter { $0.role == .excluded && $0.server == nil }
+            + late.map { Replica(directory: $0) }
+    }
+
+    /// Returns whether the volume has gone on without this replica while it had no witness.
+    package func isLate(_ directory: DirectoryID) -> Bool {
+        row.resumption?.late.contains(directory) == true
     }
 
     /// Whether a member's server is disconnected or still opening the replica.

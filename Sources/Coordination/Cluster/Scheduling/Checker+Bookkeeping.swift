@@ -14,6 +14,8 @@ extension Checker {
     ///
     /// The request that creates the replica may still be in flight.
     private static var joiningTime: Duration { .seconds(30) }
+    /// How long restarted members that could take changes by themselves wait for the others.
+    private static var stallTime: Duration { .seconds(20) }
 
     /// Returns the catalog change that the volume's row needs, if any.
     mutating func bookkeeping() -> CatalogChange? {
@@ -261,9 +263,26 @@ extension Checker {
         // block writes is dropped as soon as enough members remain to accept writes.
         let enough = row.mode == .compatibility || set.hasSource ? set.wanted : set.quorum
         if !set.missing.isEmpty, set.responsive.count(where: { !row.isStranded($0) }) >= enough,
-            isOverdue()
+            isOverdue() || hasStalledTooLong()
         {
             row.abandonMissing(of: set)
         }
+    }
+
+    /// Whether changes wait for a missing member, although a ``Resumption`` would need no operator.
+    ///
+    /// The shards of an interrupted encode would need one, since only the missing member may use them.
+    var isStalled: Bool {
+        guard set.row.mode == .epochs, !set.isWhole, !set.hasSource, !set.missing.isEmpty,
+            set.supports(.sites),
+            set.bases.count == set.row.encodings.listed.count(where: \.isReady)
+        else { return false }
+        let intact = set.responsive.count { $0.status?.isIncomplete == false }
+        return intact >= max(2, set.quorum)
+    }
+
+    private mutating func hasStalledTooLong() -> Bool {
+        guard let since = note.stalledSince else { return false }
+        return note.hasReached(since + Checker.stallTime, now: now) && !awaitsLateMember()
     }
 }

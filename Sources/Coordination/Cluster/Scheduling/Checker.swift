@@ -14,6 +14,8 @@ struct Checker<Map: ClusterMap> {
     var note: VolumeSchedulingState
     /// Whether the running job should be stopped, because a rebuild is waiting for it.
     var interruptsJob = false
+    /// Whether the next job cannot be planned until those of other volumes have ended.
+    private(set) var isWaitingForOtherJobs = false
 
     var map: Map { planner.map }
     /// The time since this master became the leader.
@@ -29,6 +31,14 @@ struct Checker<Map: ClusterMap> {
         return set.shardSets.contains { !$0.isReadable }
             || set.members.allSatisfy { ($0.status?.objectFault ?? .unchecked) != .unchecked }
     }
+    /// Whether the volume would be encoded for being full, if no shards awaited a repair.
+    var isEncodePostponed: Bool {
+        !planner.scheduler.shardRepairs.isEmpty && running == nil && self.set.isWhole
+            && LifeCycle(planner: planner, set: self.set).dueStep == .encodeFullVolume
+    }
+    private var unwritable: UnwritableReplicas<Map> {
+        UnwritableReplicas(planner: planner, set: self.set)
+    }
     private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
     mutating func nextJob() -> Job? {
@@ -40,8 +50,10 @@ struct Checker<Map: ClusterMap> {
             return nil
         }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
-        if needsReconfiguration(), let job = job(.reconfigure, [.reconfigure(MemberChange())]) {
-            return job
+        if needsReconfiguration(), note.mayTry(.reconfigure, now: now) {
+            let excluded = unwritable.exclusions(note)
+            note.sidelined += excluded.filter { !note.sidelined.contains($0) }
+            return Job(.reconfigure, set, [.reconfigure(MemberChange(drop: excluded))])
         }
         if case let notices = notices(), !notices.isEmpty,
             let job = job(.notify, [.notify(notices)])
@@ -65,9 +77,10 @@ struct Checker<Map: ClusterMap> {
                 return job
             }
         } catch {
-            note.add(error, now: now)
+            add(error)
         }
         if let job = rebuild ?? maintenanceJob() ?? erasure.upkeep(&note) { return job }
+        if let job = unwritable.evacuation(&note) { return job }
         // A move to another disk type can misplace members meanwhile, so only a drain comes first.
         let lifeCycle = LifeCycle(planner: planner, set: set)
         if lifeCycle.isHalfMoved, !set.members.contains(where: map.isDrained),
@@ -78,9 +91,14 @@ struct Checker<Map: ClusterMap> {
         do throws(Obstacle) {
             return try relocation() ?? lifeCycle.nextJob(&note)
         } catch {
-            note.add(error, now: now)
+            add(error)
             return nil
         }
+    }
+
+    private mutating func add(_ obstacle: Obstacle) {
+        note.add(obstacle, now: now)
+        if obstacle.isQueue { isWaitingForOtherJobs = true }
     }
 
     private mutating func expireNoteEntries() {
@@ -99,6 +117,10 @@ struct Checker<Map: ClusterMap> {
         if set.responsive.allSatisfy({ note.failing.contains($0.directory) }) { note.failing = [] }
         let isDegraded = set.isLive && (!set.isWhole || !note.failing.isEmpty)
         note.degradedSince = isDegraded ? note.degradedSince ?? now : nil
+        note.stalledSince = isStalled ? note.stalledSince ?? now : nil
+        let hasUnwritable = set.members.contains(where: \.isUnwritable)
+        note.unwritableSince = hasUnwritable ? note.unwritableSince ?? now : nil
+        note.sidelined.removeAll { [set] in set.replica(in: $0)?.isUnwritable != true }
         note.resets = note.resets.filter { [note, set] openID, _ in
             set.replicas.compactMap(\.observed?.status).contains {
                 $0.openID == openID && note.isOutdated($0)
@@ -114,15 +136,17 @@ struct Checker<Map: ClusterMap> {
         note.mayTry(kind, now: now) ? Job(kind, set, steps, load: load) : nil
     }
 
-    /// Whether a member has been missing for the repair delay.
+    /// Whether a member has been missing for the repair delay, or cannot return.
     mutating func isOverdue() -> Bool {
         guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
         else { return false }
-        return note.hasReached(since + delay, now: now) && !awaitsLateMember()
+        let replacements = DiskReplacements(map.catalog, planner.conditions, repairDelay: delay)
+        let isLost = set.hasSource && replacements.explainAbsence(of: set.awaited.map(\.directory))
+        return (isLost || note.hasReached(since + delay, now: now)) && !awaitsLateMember()
     }
 
     /// Returns whether a missing member may still report to the new leader.
-    private mutating func awaitsLateMember() -> Bool {
+    mutating func awaitsLateMember() -> Bool {
         guard planner.conditions.isWarmingUp, set.hasUnreportedMember else { return false }
         note.wake(at: now + .seconds(1))
         return true
@@ -253,7 +277,7 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         if set.isWhole, set.isActive,
-            let leftover = set.leftovers.first(where: { !$0.server.isSilent }),
+            let leftover = set.leftovers.first(where: unwritable.canDelete),
             note.mayTry(.cleanup, now: now)
         {
             return planner.cleanup(leftover, of: set)

@@ -75,6 +75,8 @@ package struct MemberChange: Sendable, Hashable {
     /// Whether to merge the members, along with the replica on `mergeSource` if that is set.
     package var merges = false
     package var mergeSource: ServerKey?
+    /// Whether the leader merges a ``LateReplica`` by itself, which it brings up to date afterwards.
+    var isLateMerge = false
     /// The encodings to retire, which no member that stays may name in its reply to the fence.
     package var retire: [EncodingID] = []
     /// Whether `replication` is raised for an encoded volume, or restored for a decoded one.

@@ -68,13 +68,15 @@ final class Planner<Map: ClusterMap> {
     private func leftover(of set: ReplicaSet, toward relocation: Relocation?) -> ObservedReplica? {
         let replication = set.row.replication
         let staying = healthyMembers(set).map(\.server.location)
+        // An unwritable replica still lets a lone member take deletes.
+        let sidelined = staying.count < set.quorum ? [] : scheduler.notes[set.id]?.sidelined ?? []
         return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
             return isWanted && replica.supports(.directives) && !replica.server.isSilent
-                && !set.row.isStranded(replica)
+                && !set.row.isStranded(replica) && !sidelined.contains(replica.directory)
         }
     }
 
@@ -233,6 +235,7 @@ final class Planner<Map: ClusterMap> {
         {
             throw Obstacle(.busy, "a replica that is no member is being compared")
         }
+        if let job = UnwritableReplicas(planner: self, set: set).clearance() { return job }
         // Non-member replicas may occupy every eligible server, and they cannot rejoin while
         // the volume waits for a missing member. Drop that member to unblock them.
         let waitsForMember = (!set.hasSource && !set.missing.isEmpty) || row.stage == .adopting

@@ -383,6 +383,8 @@ struct RequestPlanner<Map: ClusterMap> {
                         + "connected: volume \(set.id) is on \(set.urls)")
             }
             row.abandonMissing(of: set)
+            // The operator gives up the missing members' changes, so no merge may bring them back.
+            row.resumption?.dataFiles = []
         }
         row.resizeAtOnce()
         var job = Job(.accept, set, [.record(.put(row))])
@@ -395,7 +397,9 @@ struct RequestPlanner<Map: ClusterMap> {
 
     private func vacuum(_ set: ReplicaSet, _ threshold: Double) throws(Obstacle) -> Job {
         // Compaction drops the tombstones that a merge with a missing member would need.
-        guard set.isWhole else { throw Obstacle(.refused, "volume \(set.id) is under-replicated") }
+        guard set.isWhole || set.lacksOnlyUnwritableReplicas else {
+            throw Obstacle(.refused, "volume \(set.id) is under-replicated")
+        }
         guard set.members.allSatisfy({ !$0.info.isReadOnly || $0.info.readOnlyCanDelete }) else {
             throw Obstacle(.refused, "volume \(set.id) is read-only")
         }

@@ -71,11 +71,17 @@ package struct Scheduler: Sendable {
     ///
     /// Encodes by age and balancing wait for them, or they would fill a replaced disk that is the only
     /// right place for those shards.
-    private(set) var shardRepairs: Set<VolumeID> = []
+    package private(set) var shardRepairs: Set<VolumeID> = []
     /// The volumes whose members cannot read their shards or objects, although their digests count those files.
     private(set) var unreadableBases: Set<VolumeID> = []
-    /// The content with which volumes went on when a member was given up without proof.
-    var resumptions = VolumeTable<Resumption>()
+    /// The full volumes without a rule whose encode waits for ``shardRepairs``.
+    package private(set) var postponedEncodes: Set<VolumeID> = []
+    /// The volumes whose jobs began without a fault, and have not failed since; see ``PlannedWork``.
+    var plannedWork: Set<VolumeID> = []
+    /// Whether missing shards can only have been on a replaced disk; see ``DiskReplacements``.
+    var areMissingShardsLost = false {
+        didSet { if areMissingShardsLost, !oldValue { markDirty(shardRepairs.sorted()) } }
+    }
     private(set) var controlling: [VolumeID: Job] = [:]
     /// The jobs that a caller awaits, by id: `nil` until the job ends.
     ///
@@ -245,7 +251,7 @@ package struct Scheduler: Sendable {
         }
         let planner = planner(map, conditions)
         if let job = balance.next(planner), obstacle(to: job, conditions) == nil {
-            started.append(start(job, conditions))
+            started.append(start(job, map, conditions))
         }
         let hasNewRequests = waiting.last.map { $0.id >= firstNewRequest } ?? false
         let hasMore = hasNewRequests || (!dirty.isEmpty && hasRoom(.light, on: []))
@@ -351,7 +357,7 @@ package struct Scheduler: Sendable {
                 job.asked = queued.asked
                 if let obstacle = obstacle(to: job, conditions) { throw obstacle }
                 waiting.remove(at: index)
-                started.append(start(job, conditions))
+                started.append(start(job, map, conditions))
             } catch {
                 guard error.kind != .busy else {
                     waiting[index].error = error.description
@@ -375,8 +381,9 @@ package struct Scheduler: Sendable {
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         shardRepairs.remove(id)
         unreadableBases.remove(id)
+        postponedEncodes.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
-            resumptions[id] = nil
+            plannedWork.remove(id)
             if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
                 notes[id] = nil
             }
@@ -389,11 +396,14 @@ package struct Scheduler: Sendable {
         let interruptsJob = checker.interruptsJob
         let awaitsShardRepair = checker.awaitsShardRepair
         let hasUnreadableBase = checker.hasUnreadableBase
+        let isEncodePostponed = checker.isEncodePostponed
+        let isWaiting = checker.isWaitingForOtherJobs
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
         if awaitsShardRepair { shardRepairs.insert(id) }
         if hasUnreadableBase { unreadableBases.insert(id) }
-        if resumptions[id]?.isObsolete(in: set) == true { resumptions[id] = nil }
+        if isEncodePostponed { postponedEncodes.insert(id) }
+        if job == nil, running[id] == nil, !isWaiting { plannedWork.remove(id) }
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, conditions) {
@@ -406,7 +416,7 @@ package struct Scheduler: Sendable {
                     backlog.append(id)
                 }
             } else {
-                started = [start(job, conditions)]
+                started = [start(job, map, conditions)]
             }
         }
         if let at = note.wakeAt, at != notes[id]?.wakeAt { timers.add(id, at: at) }
@@ -439,12 +449,19 @@ package struct Scheduler: Sendable {
 
     // MARK: Job lifecycle
 
-    private mutating func start(_ planned: Job, _ conditions: Conditions) -> Job {
+    private mutating func start(_ planned: Job, _ map: some ClusterMap, _ conditions: Conditions)
+        -> Job
+    {
         assert(
             (planned.kind.isControl ? controlling : running)[planned.volume] == nil,
             "a volume runs one job at a time")
         assert(hasRoom(planned.load, on: planned.servers), "a job starts within the load limits")
         var job = planned
+        if !job.kind.isControl, let set = ReplicaSet(job.volume, in: map),
+            VolumeHealth(set, map, self, conditions).isHealthy
+        {
+            plannedWork.insert(job.volume)
+        }
         if job.id == 0, !job.kind.isControl {
             lastID += 1
             job.id = lastID
@@ -538,6 +555,8 @@ package struct Scheduler: Sendable {
             loads.values.reduce(0, +) == running.count + controlling.count,
             "the loads count the running jobs")
         claims.end(job, now: conditions.now)
+        // A control job that another step has overtaken is simply repeated.
+        if let error, !job.kind.isControl || error.kind != .stale { plannedWork.remove(id) }
         dirty.append(id)
         if job.load != .light { retryBacklog() }
         if !job.kind.isControl { slotVersion += 1 }

@@ -101,6 +101,12 @@ package struct VolumeSchedulingState: Sendable {
     /// `abandonedSince`: a joining replica is missing from its server. After the wait it is
     /// retired.
     var completeSince, emptySince, abandonedSince: Duration?
+    /// Since when enough restarted members are waiting for a missing one.
+    var stalledSince: Duration?
+    /// Since when a member has been unable to write.
+    var unwritableSince: Duration?
+    /// The replicas that were excluded because they cannot write, and stay out until they can.
+    var sidelined: [DirectoryID] = []
     /// Since when a copy that nobody waits for has been in a retired replica's place.
     var lateCopySince: Duration?
     /// When to compare diverged members again.
@@ -114,7 +120,8 @@ package struct VolumeSchedulingState: Sendable {
             && emptySince == nil && shardsMissingSince == nil
             && blockedStep == nil && misdated == nil && abandonedSince == nil
             && lateCopySince == nil && nextComparison == nil && wakeAt == nil
-            && expiredEncodings.isEmpty
+            && expiredEncodings.isEmpty && stalledSince == nil && unwritableSince == nil
+            && sidelined.isEmpty
     }
 
     /// Returns how many files and deletes the replica in `directory` has that the members lack.

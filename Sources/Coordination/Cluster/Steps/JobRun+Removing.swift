@@ -49,7 +49,7 @@ extension JobRun {
     func compare(_ directory: DirectoryID) async throws(StepError) {
         let set = try currentReplicas()
         guard let replica = set.replica(in: directory), !set.members.isEmpty else { return }
-        if try await ReplicaGate(self).recognize(replica, in: set) { return }
+        if var late = LateReplica(replica, in: set, self), try await late.settle() { return }
         let count = try await ReplicaGate(self).compare(
             replica, with: set.members, set, isThorough: false)
         let url = replica.server.url

@@ -173,14 +173,21 @@ struct JobRun: Sendable {
     /// A snapshot from before those deletes then has an older epoch, and stays out of merges.
     mutating func renewEpochBeforeCompaction() async throws(StepError) {
         guard !hasRenewedEpoch, try currentReplicas().row.mode == .epochs else { return }
+        try await reconfigureBeforeStep(MemberChange())
+        // Heartbeats show the new data files only later, and a merge must not rely on the old ones.
+        try await update { $0.resumption?.dataFiles = [] }
+        hasRenewedEpoch = true
+    }
+
+    /// Interrupts the current step for a reconfiguration, before and after which all members are active.
+    mutating func reconfigureBeforeStep(_ change: MemberChange) async throws(StepError) {
         _ = try await awaitActiveMembers()
-        steps.insert(.reconfigure(MemberChange()), at: position)
+        steps.insert(.reconfigure(change), at: position)
         try await enter(steps[position])
-        try await Reconfiguration(self, MemberChange()).run()
+        try await Reconfiguration(self, change).run()
         steps.remove(at: position)
         try await enter(steps[position])
         _ = try await awaitActiveMembers()
-        hasRenewedEpoch = true
     }
 
     // MARK: Shared by all steps

@@ -74,6 +74,7 @@ struct Reconfiguration: Sendable {
         case .editWithoutFence: try await enterCompatibility(applying: change)
         case .adopt: try await adopt()
         case .merge: try await merge()
+        case .mergeLateReplica: try await mergeLateReplica()
         case .renew: try await renew()
         }
     }
@@ -88,6 +89,8 @@ struct Reconfiguration: Sendable {
         case adopt
         /// An operator has asked to combine replicas that differ.
         case merge
+        /// The members take over the changes that only a late replica has.
+        case mergeLateReplica
         /// The volume goes on with its current content, and with the members that `change` asks for.
         case renew
     }
@@ -96,7 +99,7 @@ struct Reconfiguration: Sendable {
         guard self.set.supports(.directives), added.map({ $0.supports(.directives) }) ?? true else {
             return .editWithoutFence
         }
-        if change.merges { return .merge }
+        if change.merges { return change.isLateMerge ? .mergeLateReplica : .merge }
         guard self.set.row.mode == .compatibility else { return .renew }
         return change.isEmpty && self.set.canLeaveCompatibility ? .adopt : .editWithoutFence
     }
@@ -123,11 +126,18 @@ struct Reconfiguration: Sendable {
             warnOfOverwrite(of: fence.members, by: content.source, reason)
         }
         let reconciled = try await reconcile(fence, to: content)
-        try await install(reconciled, after: fence, currentFor: choice.currentTime(of: content))
-        guard !choice.hasWitness(fence.members), set.row.mode == .epochs else { return }
-        let digest = set.isWhole || content.source.isIncomplete ? nil : content.source.digest
-        let resumption = digest.map { Resumption($0, on: reconciled.map(\.replica)) }
-        try job.environment.withState { scheduler, _, _ in scheduler.resumptions[id] = resumption }
+        try await install(
+            reconciled, after: fence,
+            digest: content.source.isIncomplete ? nil : content.source.digest,
+            currentFor: choice.currentTime(of: content))
+    }
+
+    private func mergeLateReplica() async throws(StepError) {
+        let late = change.mergeSource.flatMap(set.replica(on:))
+        guard set.row.mode == .epochs, set.isActive, late.map({ set.isLate($0.directory) }) == true
+        else { throw StepError(.stale, "the members of volume \(id) have changed") }
+        let fence = try await fenceReplicas()
+        try await install(reconcile(fence, to: choice.merge(fence)), after: fence)
     }
 
     private func merge() async throws(StepError) {
@@ -240,14 +250,22 @@ struct Reconfiguration: Sendable {
         // proves that it has that replica's changes. If no member can prove this, make the former
         // members unlisted replicas now. Otherwise storing the new epoch or activating a member
         // would later be mistaken for the proof.
-        let hasRoles = set.row.mode != .compatibility && !set.row.formerMembers.isEmpty
+        let hasResumed = set.row.resumption?.digest != nil
+        let hasRoles =
+            set.row.mode != .compatibility && (hasResumed || !set.row.formerMembers.isEmpty)
         let endsRoles = hasRoles ? try await ReplicaGate(job).hasLostProof(set) : false
         let epoch = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
+            let resumption = row.resumption
             if endsRoles {
                 row.unlistFormerMembers()
                 // If the members have never changed, no other replica can have been encoded.
                 if row.memberEpoch > 0 { row.forgetEncodings(unusedBy: set.members) }
+            }
+            // No member can vouch before the volume has resumed, and any may be rolled back until then.
+            if var resumption, !hasResumed {
+                resumption.epoch = min(resumption.epoch, ReplicaEvidence(set).newestStoredEpoch)
+                row.resumption = resumption
             }
             row.beginEpoch(count: isFanningOut ? 2 : 1)
         }.epoch
@@ -291,7 +309,7 @@ struct Reconfiguration: Sendable {
             zip(members, results).compactMap { try? $1.get().replica }
         }
         // Slow replicas get a second, longer wait, unless the epoch can do without them.
-        let isEnough = canFormEpoch(fencedMembers()) && change.isEmpty
+        let isEnough = canFormEpoch(fencedMembers()) && (change.isEmpty || job.job.kind.isControl)
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
             return error.kind == .unreachable && !isEnough
@@ -457,9 +475,11 @@ struct Reconfiguration: Sendable {
     // MARK: 4. Commit
 
     /// Commits the reconciled replicas that stay as the members, and activates them.
+    ///
+    /// A pending ``Resumption`` gets their `digest`, or ends if there is none.
     private func install(
         _ reconciled: [Fenced], excluding absorbed: [Fenced] = [], after fence: Fence,
-        currentFor: Duration = .zero
+        digest: ReplicaDigest? = nil, currentFor: Duration = .zero
     ) async throws(StepError) {
         let members = reconciled.filter { !change.drop.contains($0.directory) }
         let epoch = fence.epoch
@@ -470,7 +490,8 @@ struct Reconfiguration: Sendable {
         let unlisted = choice.hasWitness(fence.members) ? [] : behind
         try requireRetirable(members)
         try await storeEpoch(on: members, excludes: !absorbed.isEmpty, in: epoch)
-        let row = try await commit(members, excluding: absorbed, unlisting: unlisted, in: epoch)
+        let row = try await commit(
+            members, excluding: absorbed, unlisting: unlisted, digest: digest, in: epoch)
         try await activate(
             members, leaving: fence.members + absorbed, row, in: epoch, currentFor: currentFor)
     }
@@ -493,7 +514,8 @@ struct Reconfiguration: Sendable {
         // Without the proof, the shards of an interrupted encode would be left to an operator.
         let hasUnusedShards =
             !set.row.formerMembers.isEmpty && set.row.encodings.listed.count > set.bases.count
-        guard excludes || hasFormerMembers || hasUnusedShards || added != nil else { return }
+        let needsProof = hasFormerMembers || hasUnusedShards || set.row.resumption != nil
+        guard excludes || needsProof || added != nil else { return }
         let results = await members.inParallel { member throws(StepError) in
             try await job.direct(member.replica, .storeEpoch, epoch: epoch)
         }
@@ -505,7 +527,7 @@ struct Reconfiguration: Sendable {
 
     private func commit(
         _ members: [Fenced], excluding absorbed: [Fenced], unlisting unlisted: [DirectoryID],
-        in epoch: Epoch
+        digest: ReplicaDigest?, in epoch: Epoch
     ) async throws(StepError) -> VolumeRow {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
@@ -525,6 +547,9 @@ struct Reconfiguration: Sendable {
             }
             if let domain = change.domain { row.encodings.domain = domain }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
+            if row.resumption?.digest == nil {
+                if digest == nil { row.resumption = nil } else { row.resumption?.digest = digest }
+            }
             row.commitMembers(
                 directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,
                 replication: change.replication)

@@ -76,29 +76,6 @@ struct ReplicaGate {
         return epoch
     }
 
-    /// Lists an unlisted replica as stale if it has the content of the volume's ``Resumption``.
-    func recognize(_ replica: ObservedReplica, in set: ReplicaSet) async throws(StepError) -> Bool {
-        let known = try job.environment.withState { [id] scheduler, _, _ in
-            scheduler.resumptions[id]
-        }
-        guard let known, known.holds(in: set), set.row[replica.directory] == nil,
-            ReplicaEvidence(set).hasKnownHistory(replica)
-        else { return false }
-        try await job.prepare([replica])
-        let epoch = try await beginEpoch(for: replica.directory, unlisting: false)
-        let reply = try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
-        guard reply.digest == known.digest, !reply.status.isIncomplete,
-            !reply.status.hasUnreplicatedChanges
-        else { return false }
-        try await job.update { row throws(StepError) in
-            guard row.memberEpoch == set.row.memberEpoch, row.mode == .epochs else {
-                throw StepError(.stale, "the members of volume \(id) have changed")
-            }
-            row.recordStale(replica.directory)
-        }
-        return true
-    }
-
     /// Waits for a heartbeat in which a member vouches, so that no replica is unlisted needlessly.
     ///
     /// Returns at once if no member will ever vouch. Throws if the members do not report in time.
@@ -140,7 +117,8 @@ struct ReplicaGate {
         return try await job.direct(replica, .compare(with: peers, onlyUnhealed: true)).files > 0
     }
 
-    private func beginEpoch(for directory: DirectoryID, unlisting: Bool) async throws(StepError)
+    /// Begins an epoch in which to fence the non-member in `directory`.
+    func beginEpoch(for directory: DirectoryID, unlisting: Bool) async throws(StepError)
         -> Epoch
     {
         try await job.update { row throws(StepError) in

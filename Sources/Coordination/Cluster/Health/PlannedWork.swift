@@ -1,0 +1,57 @@
+import Allocation
+import Model
+import ReplicaControl
+
+/// Decides which of a volume's issues are only stages of its jobs, and so raise no alarm.
+///
+/// This applies from the start of a job on a healthy volume until a job fails or none is left. No
+/// issue is a stage if the files have fewer copies than their plain replication asks for.
+struct PlannedWork {
+    let set: ReplicaSet
+    let note: VolumeSchedulingState?
+    let job: Job?
+
+    func explains(_ issue: VolumeIssue) -> Bool {
+        guard set.awaited.allSatisfy({ $0.directory == switchedReplica?.formerDirectory }) else {
+            return false
+        }
+        let replica = issue.directory.flatMap(set.replica(in:))
+        let plain = set.row.encodings.plainReplication ?? set.row.replication
+        switch issue.kind {
+        case .inactive, .settingsDiffer: return replica.map(isBetweenEpochs) == true
+        case .unreplicatedChanges: return replica?.status.map { note?.isOutdated($0) } == true
+        case .onlyStale: return switchedReplica != nil
+        case .underReplicated:
+            let count = set.members.count + (switchedReplica == nil ? 0 : 1)
+            let addsThinReplicas = set.isEncoded && !set.isTiered && set.row.isResizing
+            return count >= (addsThinReplicas ? plain.copies : set.wanted)
+        case .encoding, .underProtected: return true
+        case .misplaced: return set.protection.survivesLoss(of: FailureDomain(plain))
+        case .uncompared:
+            // The heartbeat that proves the job's former member stale may still be on its way.
+            let isListed = set.leftovers.contains { $0 === replica }
+            return replica === switchedReplica || (isListed && job?.isReconfiguring == true)
+        default: return false
+        }
+    }
+
+    /// The member that the job has just put on another disk, until the catalog follows it there.
+    private var switchedReplica: ObservedReplica? {
+        guard case .moveToDirectory(let old, let new) = job?.step, set.row[old] == .member,
+            let replica = set.replica(in: new), replica.formerDirectory == old
+        else { return nil }
+        return replica
+    }
+
+    /// Returns whether a member pauses for the job's own reconfiguration, and has not restarted.
+    private func isBetweenEpochs(_ member: ObservedReplica) -> Bool {
+        guard let status = member.status, !ReplicaEvidence(set).isCatalogOutdated else {
+            return false
+        }
+        switch job?.step {
+        case .reconfigure: return status.isWitness || status.phase != .inactive
+        case .moveToDirectory(_, let new): return status.isWitness || member.directory == new
+        default: return false
+        }
+    }
+}

@@ -1,0 +1,54 @@
+import Model
+import Synchronization
+
+@testable import DiskSupport
+@testable import Needles
+
+/// Something that happens to one machine in an ordinary year, and must not need an operator.
+enum OrdinaryEvent: CaseIterable {
+    case serverStops, diskStops, diskFills, diskTurnsReadOnly, diskIsReplaced
+    /// All machines lose power, and this one does not start with the others.
+    case powerCut
+
+    /// Whether the server goes on running with replicas that it cannot write to.
+    var isDegradation: Bool { self == .diskFills || self == .diskTurnsReadOnly }
+
+    /// The time within which a volume with two other members takes changes again.
+    var pauseLimit: Ticks { (self == .powerCut ? 60 : 15) * second }
+
+    func begin(on machine: Machine) {
+        let world = machine.world
+        switch self {
+        case .serverStops: machine.cutPower()
+        case .diskStops: machine.server?.outage.begin(.allCalls)
+        case .diskFills:
+            _ = machine.server?.space.close("the disk is full")
+            let hasNoByteLeft = world.chance(50)
+            machine.disk.state.withLock { $0.isFull = hasNoByteLeft }
+        case .diskTurnsReadOnly:
+            machine.server?.hasReadOnlyDisk = true
+            _ = machine.server?.space.close("the file system is read-only")
+            machine.disk.state.withLock { $0.isFull = true }
+            for volume in machine.server?.openVolumes ?? [] {
+                volume.state.withLock { $0.restrictions[.fault] = .init(reason: "a write failed") }
+            }
+        case .diskIsReplaced:
+            machine.wipe()
+            machine.start(after: second)
+        case .powerCut:
+            world.elect(after: world.pick(1...8) * second)
+            for other in world.machines {
+                other.cutPower()
+                if other !== machine { other.start(after: world.pick(1...8) * second) }
+            }
+        }
+        machine.server?.statusChanged()
+    }
+
+    /// Gives the cluster the machine back, with the files that it had.
+    func end(on machine: Machine) {
+        machine.world.makeRoom(on: machine)
+        if self == .diskStops || self == .diskTurnsReadOnly { machine.crash() }
+        machine.start()
+    }
+}

@@ -1,0 +1,78 @@
+import Allocation
+import Model
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Needles
+
+/// The limits of what the leader does by itself, which random runs of ``UnattendedCluster`` do not check.
+@Suite(.serialized) struct UnattendedTests {
+    @Test func aFullDiskCostsNoReplicaUntilAnOverwriteNeedsThat() {
+        World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            _ = world.machines[2].server?.space.close("the disk is full")
+            try world.run(for: 20 * second)
+            try world.delete(0, in: id, on: 0)
+            try world.expect(world.lookup(id).count == 3, "all members")
+            try world.put(1, in: id, on: 0)
+            try world.run(for: 20 * second)
+            try world.expect(world.lookup(id).map(\.number) == [0, 1], "the writable members")
+            try world.expect(world.health(of: id)?.has(.underReplicated) == true, "a report")
+            try world.expect(world.machines[2].has(id), "the excluded replica")
+        }
+    }
+
+    @Test func aVacuumFreesTheFullDiskOfAnExcludedReplica() {
+        World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            _ = world.machines[2].server?.space.close("the disk is full")
+            try world.run(for: 10 * second)
+            try world.put(4, in: id, on: 0)
+            for key in 0...3 { try world.delete(key, in: id, on: 0) }
+            try world.perform(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            try world.wait(for: "free space") { !world.machines[2].has(id) }
+            world.makeRoom(on: world.machines[2])
+            try world.waitForOrder(id, on: [0, 1, 2])
+        }
+    }
+
+    @Test func twoFullDisksOfThreeExcludeNoMember() {
+        World.play(racks: [3], seeds: 1...2) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            for number in 1...2 {
+                _ = world.machines[number].server?.space.close("the disk is full")
+            }
+            try world.run(for: 10 * second)
+            let began = world.now
+            try world.expect(!world.attempt(0, in: id, on: 0), "a refusal")
+            try world.expect(world.now < began + 2 * second, "no long wait")
+            try world.delete(0, in: id, on: 0)
+            try world.expect(world.lookup(id).count == 3, "all members")
+        }
+    }
+
+    @Test func aReplacedDiskDoesNotShortenTheWaitForAStoppedServer() {
+        World.play(racks: [5], seeds: 1...2, repairDelay: .seconds(900)) { world in
+            let replaced = try world.makeVolume(1, on: [0, 1])
+            let waiting = try world.makeVolume(1, on: [0, 2])
+            world.machines[2].stop()
+            OrdinaryEvent.diskIsReplaced.begin(on: world.machines[1])
+            try world.run(for: 30 * second)
+            try world.expect(world.holders(of: replaced).count == 2, "a repair")
+            try world.expect(world.holders(of: waiting) == [0], "no repair")
+        }
+    }
+
+    @Test func aFaultDuringPlannedWorkIsReported() {
+        World.play(racks: [3], seeds: 1...2, hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.submit(.encode(ShardRatio(data: 2, parity: 1), force: false), id)
+            try world.wait(for: "the thin replica's copy") { world.steps(of: id).contains("copy") }
+            try world.expect(world.health(of: id)?.isHealthy == true, "no alarm")
+            world.machines[0].crash()
+            try world.wait(for: "the leader to notice") { world.lookup(id).count < 2 }
+            try world.expect(world.health(of: id)?.has(.underReplicated) == true, "an alarm")
+        }
+    }
+}
