@@ -36,6 +36,8 @@ public final class RaftNode<State: ReplicatedState>: Sendable {
         public var foundingRefusal: String?
         /// If set, the id of the only cluster that the node joins.
         public var onlyCluster: String?
+        /// The cluster of the data beside this master, which it looks for if `-peers` leads to none.
+        public var remembered: RememberedCluster?
         /// Returns whether a state is still unused, meaning that no ids were allocated from it.
         ///
         /// A node may abandon its cluster for another only while the state is unused. If this

@@ -90,8 +90,14 @@ package final class MasterGroup: Sendable {
         let own = ownAddress
         let others = raftStatus.membership.members.filter { $0.id != raftStatus.node }
             .map(\.address)
+        // The leader has to connect to a master that rejoins. A remembered host may since have left
+        // the cluster, so it counts only until the log names the members.
+        let hasJoined = raftStatus.membership[raftStatus.node] != nil
+        let remembered = hasJoined ? [] : configuration.remembered?.addresses ?? []
         let wanted = Set(
-            (others + configuration.peers.addresses).compactMap { PeerAddress($0)?.host })
+            (others + remembered + configuration.peers.addresses).compactMap {
+                PeerAddress($0)?.host
+            })
         if isOwn { logChanges(from: view.raftStatus.membership, to: raftStatus.membership) }
         let isNew = state.withLock { view in
             if raftStatus.isHandover, raftStatus.term != view.raftStatus.term {

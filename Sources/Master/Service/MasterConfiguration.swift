@@ -19,6 +19,8 @@ public struct MasterConfiguration: Sendable {
     public var foundingRefusal: String?
     /// If set, the id of the only cluster that this master joins.
     public var onlyCluster: String?
+    /// The cluster of the data beside this master, which it looks for if `-peers` leads to none.
+    public var remembered: RememberedCluster?
     /// The initial election timeout and Raft heartbeat interval.
     public var raft = RaftSettings()
     /// Whether to keep the format of the masters' state, so that they can still be downgraded.

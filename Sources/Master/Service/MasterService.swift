@@ -121,6 +121,7 @@ public final class MasterService: Sendable {
         settings.marksCluster = !SeaweedFSMasterState.isThere(in: configuration.directory)
         settings.foundingRefusal = configuration.foundingRefusal
         settings.onlyCluster = configuration.onlyCluster
+        settings.remembered = configuration.remembered
         settings.isUntouched = { $0.maxVolumeID == 0 }
         do {
             return try await RaftNode.open(settings, logger: logger)

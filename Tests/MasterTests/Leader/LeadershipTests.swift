@@ -216,6 +216,21 @@ import ReplicaControl
         #expect(asked.withLock { $0 } < 5)
     }
 
+    @Test func aRememberedMasterMayConnectOnlyUntilThisOneHasJoined() {
+        var configuration = MasterConfiguration(directory: "/nowhere")
+        configuration.remembered = .init(id: "own", recoveryNumber: 0, addresses: ["10.0.0.2:9333"])
+        let core = MasterCore(
+            configuration: configuration, consensus: MemoryConsensus(MemoryCluster(), 1),
+            logger: silent)
+        var status = ConsensusStatus()
+        status.node = 1
+        core.masters.update(status, isOwn: false)
+        #expect(core.masters.isMemberHost("10.0.0.2") && !core.masters.isMemberHost("10.0.0.3"))
+        status.membership = Membership([Member(id: 1, role: .voter, address: "10.0.0.1:9333")])
+        core.masters.update(status, isOwn: false)
+        #expect(!core.masters.isMemberHost("10.0.0.2"))
+    }
+
     @Test func membersAreTrustedByIdAndAddress() throws {
         let (_, one, _) = try pair()
         #expect(one.masters.isMember("0000000000000002", at: "127.0.0.1"))

@@ -43,8 +43,10 @@ struct MasterPart: Sendable {
         if let departure = context.departure {
             try leaveOwnCluster(for: departure, &configuration, context.logger)
         }
+        let hasPeers = !configuration.peers.addresses.isEmpty
+        configuration.remembered = settings.founding.rememberedCluster(hasPeers: hasPeers)
         configuration.foundingRefusal = try settings.founding.refusal(
-            for: settings.directory, hasPeers: !configuration.peers.addresses.isEmpty,
+            for: settings.directory, knowsMasters: hasPeers || configuration.remembered != nil,
             logger: context.logger)
         if configuration.foundingRefusal != nil {
             configuration.onlyCluster = settings.founding.clusterOfVolumes

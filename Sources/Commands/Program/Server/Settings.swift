@@ -96,7 +96,7 @@ struct MasterSettings: Sendable {
     {
         let prefix = flags.prefix
         founding = FoundingGuard(
-            dataDirectories: data + [directory], flag: prefix + "newCluster",
+            dataDirectories: data + [directory], prefix: prefix,
             isAllowed: flags.createsCluster)
         self.directory = directory
         ports = try (

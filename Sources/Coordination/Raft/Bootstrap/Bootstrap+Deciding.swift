@@ -58,19 +58,18 @@ extension Bootstrap {
         let met = met
         if met != lastMet.nodes { lastMet = (met, now) }
         if foundClusters.count > 1 { return }
-        if let found = foundCluster {
+        if let found = foundCluster(now) {
             // A master that is alone in its cluster may still move to another peer's cluster; see
             // `departure(now:)`. Joining it would prevent that move, so first wait for the peers
             // that are still being dialed.
             let isLone = respondingListed.contains {
                 $0.hello.members.count == 1 && !$0.hello.peers.isEmpty
             }
-            let isDialing = missingPeers.contains { $0.failure == nil }
-            if isLone, isDialing, now < probeUntil + settings.requestTimeout { return }
+            if isLone, isDialingPeers(now) { return }
             join(found.identity, at: found.address)
             say(BootstrapMessages.found(found.identity, found.address, found.leader))
         } else if let refusal = settings.foundingRefusal {
-            if unresolvedNames.isEmpty, isAlone { stop(refusal) }
+            if unresolvedNames.isEmpty, isAlone, rememberedTargets.isEmpty { stop(refusal) }
         } else if let offer = hellos.lazy.compactMap(\.genesis)
             .first(where: { $0.membership[self.me] != nil })
         {
@@ -78,6 +77,11 @@ extension Bootstrap {
         } else if unresolvedNames.isEmpty, isAlone || (isUnanimous && !isPairUnsettled(now)) {
             pledge(newGenesis)
         }
+    }
+
+    /// Returns whether the first attempt to reach an entry of `-peers` is still worth waiting for.
+    func isDialingPeers(_ now: Milliseconds) -> Bool {
+        missingPeers.contains { $0.failure == nil } && now < probeUntil + settings.requestTimeout
     }
 
     /// Whether `-peers` is empty or leads only to this node.
@@ -169,9 +173,11 @@ extension Bootstrap {
         return found
     }
 
-    /// The cluster to join: one with a member in `-peers`, else one that lists this node as a
-    /// member.
-    private var foundCluster: (identity: ClusterIdentity, address: String, leader: Member?)? {
+    /// Returns the cluster to join: one with a member in `-peers`, else the remembered one, else one
+    /// that lists this node as a member.
+    private func foundCluster(_ now: Milliseconds) -> (
+        identity: ClusterIdentity, address: String, leader: Member?
+    )? {
         var found: (identity: ClusterIdentity, address: String, leader: Member?)?
         func consider(_ hello: Hello, _ address: String) {
             guard hello.phase == .member, mayJoin(hello), let identity = hello.identity else {
@@ -183,6 +189,8 @@ extension Bootstrap {
             found = (identity, address, hello.leader)
         }
         for (contact, hello) in respondingListed { consider(hello, contact.address) }
+        if found != nil { return found }
+        for (hello, address) in rememberedMembers(now) { consider(hello, address) }
         if found != nil { return found }
         for hello in hellos where hello.members.contains(where: { $0.id == me }) {
             consider(hello, hello.advertise)

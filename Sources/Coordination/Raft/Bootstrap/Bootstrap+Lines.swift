@@ -11,7 +11,8 @@ extension Bootstrap {
     /// Returns the status messages that explain why this node is waiting or needs attention.
     func currentLines(_ now: Milliseconds) -> [RepeatedLogLine] {
         switch phase {
-        case .blank: refusalLines ?? (isListed ? formingLines(now) : seekingLines)
+        case .blank:
+            (refusalLines ?? (isListed ? formingLines(now) : seekingLines)) + rememberedLines
         case .pledged: pledgedLines + foreignLines
         case .joining: joiningLines + foreignLines
         case .member: memberLines(now) + foreignLines
@@ -28,6 +29,19 @@ extension Bootstrap {
         let other = foreign.map { " (\($0.contact.address) belongs to another cluster)" } ?? ""
         let text = "waiting for a master in -peers that has its state\(other): \(refusal)"
         return [RepeatedLogLine(subject: "forming", text: text, severity: .error)]
+    }
+
+    /// The status message of a blank node about the remembered masters that are not in `-peers`.
+    private var rememberedLines: [RepeatedLogLine] {
+        let places = rememberedTargets.compactMap { contact(at: $0) }.filter { !$0.isListed }.map {
+            let reason = $0.hello == nil ? $0.failure : "not a current member"
+            return "\($0.address) (\(reason ?? "no response yet"))"
+        }
+        guard !places.isEmpty, let refusal = settings.foundingRefusal else { return [] }
+        let text =
+            "waiting for a master that the data directories remember: \(places.joined(separator: ", "))"
+            + (refusalLines == nil ? ". \(refusal)" : "")
+        return [RepeatedLogLine(subject: "remembered", text: text, severity: .error)]
     }
 
     /// The status message of a node that has stopped serving.

@@ -23,6 +23,8 @@ public struct BootstrapSettings: Sendable, Hashable {
     public var foundingRefusal: String?
     /// If set, the id of the only cluster that this node joins; `foundingRefusal` says why.
     public var onlyCluster: String?
+    /// The cluster of the data beside this master, which it looks for if `-peers` leads to none.
+    public var remembered: RememberedCluster?
     /// The interval at which another member's address that led to this node is dialed again.
     public var recheckInterval: Milliseconds = 1000
     /// The name of the master's directory (`-mdir`), for messages.

@@ -203,6 +203,7 @@ extension Bootstrap {
         if let address = joining.redirect { needed.append(address) }
         if let address = announcing.redirect { needed.append(address) }
         if let address = probe { needed.append(address) }
+        needed += rememberedTargets
         contacts.removeAll { contact in !contact.isListed && !needed.contains(contact.address) }
         for address in needed where !contacts.contains(where: { $0.address == address }) {
             guard contacts.count < Bootstrap.contactLimit else { break }

@@ -42,6 +42,8 @@ public struct Hello: Sendable, Hashable {
     /// The address that the sender dialed, or empty if it accepted the connection.
     public var dialedAs: String
     /// The sender's `-peers`, as given.
+    ///
+    /// A member sends none to the other members if they lead to no master, so that status can warn.
     public var peers: [String]
     /// The sorted ids of nodes that the sender has found through its `-peers`.
     ///

@@ -23,6 +23,7 @@ extension Driver {
             settings.describeMachine()
             settings.foundingRefusal = configuration.foundingRefusal
             settings.onlyCluster = configuration.onlyCluster
+            settings.remembered = configuration.remembered
             var random = SystemRandomNumberGenerator()
             let fresh = ClusterID(using: &random)
             bootstrap = Bootstrap(
