@@ -64,7 +64,25 @@ groups:
           summary: "{{ $labels.instance }} rejects writes to {{ $labels.name }}"
           action: "Check the server's /status and the disk. Move its volumes off with `weed drain`."
       - alert: WeedDiskFillsUp
-        expr: predict_linear(SeaweedFS_volumeServer_resource{type="avail"}[6h], 3 * 86400) < 0
+        # The three parts:
+        # 1. At the rate of the last six hours, the disk is full in three days.
+        # 2. That is no single burst: the disk filled as fast over 12 hours ago, or it is half full and still filling.
+        # 3. That is no move, in which other disks gain space and the sum hardly falls. No automatic move uses a disk's last tenth.
+        expr: >-
+          predict_linear(SeaweedFS_volumeServer_resource{type="avail"}[6h], 3 * 86400) < 0
+          and (
+            SeaweedFS_volumeServer_resource{type="avail"} + 3 * 86400 * deriv(SeaweedFS_volumeServer_resource{type="avail"}[1d] offset 12h) < 0
+            or predict_linear(SeaweedFS_volumeServer_resource{type="avail"}[30m], 3 * 86400) < 0
+              unless ignoring (type)
+                SeaweedFS_volumeServer_resource{type="avail"} > ignoring (type) SeaweedFS_volumeServer_resource{type="all"} / 2
+          ) unless (
+            delta(SeaweedFS_volumeServer_resource{type="avail"}[6h]) / 2
+              + on (job) group_left () sum by (job) (delta(SeaweedFS_volumeServer_resource{type="avail"}[6h]) > 0) > 0
+            and SeaweedFS_volumeServer_resource{type="avail"}
+              + on (job) group_left () 12 * sum by (job) (delta(SeaweedFS_volumeServer_resource{type="avail"}[6h])) > 0
+            and ignoring (type)
+              SeaweedFS_volumeServer_resource{type="avail"} > ignoring (type) SeaweedFS_volumeServer_resource{type="all"} / 10
+          )
         for: 1h
         annotations:
           summary: "{{ $labels.name }} on {{ $labels.instance }} will be full in three days"

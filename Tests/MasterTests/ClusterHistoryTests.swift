@@ -42,6 +42,42 @@ struct ClusterHistoryTests {
         #expect(history.growth(of: "") == 30e6)
     }
 
+    /// Returns the growth of hdd in 100 minutes, in each of which the types fill by these bytes.
+    private func growth(hdd: Int, ssd: Int, during jobs: [JobKind]) -> Double {
+        var history = ClusterHistory()
+        for minute in 0...100 {
+            let disks = [
+                ClusterHistory.Disk(server: "a", type: ""): hdd,
+                .init(server: "a", type: "ssd"): ssd,
+            ]
+            history.sample(
+                disks.mapValues { DiskSpace(total: 10_000, free: UInt64(5000 - minute * $0)) },
+                jobs: jobs, at: start + .seconds(60 * minute))
+        }
+        return history.growth(of: "")
+    }
+
+    @Test func dataThatOnlyMovesIsNoGrowth() {
+        #expect(growth(hdd: 10, ssd: -10, during: [.migrate]) == 0)
+        #expect(growth(hdd: 10, ssd: 0, during: [.drain]) == 0)
+        #expect(growth(hdd: 10, ssd: 0, during: [.repair]) == 0)
+    }
+
+    @Test func newDataIsGrowthDuringMovesAndBesideDeletes() {
+        #expect(growth(hdd: 10, ssd: -7, during: [.migrate]) == 300)
+        #expect(growth(hdd: 10, ssd: 0, during: [.balance]) == 1000)
+        #expect(growth(hdd: 10, ssd: -20, during: []) == 1000)
+    }
+
+    @Test mutating func theForecastNeedsSixHoursAndIgnoresAnUnfinishedCopy() {
+        pass(0...359)
+        #expect(!SpaceForecast(history: history).hasEnoughHistory)
+        pass(360...360)
+        #expect(SpaceForecast(history: history).hasEnoughHistory)
+        #expect(
+            SpaceForecast(history: history, copiedBytes: 360e6).issue(diskType: "", room: 1) == nil)
+    }
+
     @Test mutating func theForecastAppearsWithinThirtyDays() {
         pass(0...60)
         let forecast = SpaceForecast(history: history)

@@ -15,6 +15,10 @@ package struct ClusterHistory: Sendable {
         package fileprivate(set) var freeBytes = 0.0
         /// The bytes by which the disks have filled, by disk type.
         fileprivate var growth: [String: Double] = [:]
+        /// The part of ``growth`` that arose while volumes could change their disk type.
+        fileprivate var growthDuringMoves: [String: Double] = [:]
+        /// The time that ``growth`` covers.
+        fileprivate var growthSeconds = 0.0
     }
 
     /// The disks of one type on one server.
@@ -26,7 +30,15 @@ package struct ClusterHistory: Sendable {
     package static let minuteLimit = 24 * 60
     /// A longer pause between two samples means that this master did not lead, or did not run.
     private static let longestPause = Duration.seconds(60)
+    /// How long after a job's end the heartbeats may still report its effect on free space.
+    private static let reportDelay = Duration.seconds(15)
+    /// The jobs that fill disks with stored data, but free no space that heartbeats report.
+    private static let refills: Set<JobKind> = [.repair, .rejoin, .rebuild, .replication, .drain]
+    /// The jobs that can take a volume to another disk type.
+    private static let moves: Set<JobKind> = [.move, .migrate, .encode]
 
+    /// When each kind of job was last seen running, within ``reportDelay``.
+    private var recentJobs: [JobKind: ContinuousClock.Instant] = [:]
     private var minutes: [Period] = []
     /// The time of the first sample.
     private var origin: ContinuousClock.Instant?
@@ -47,7 +59,11 @@ package struct ClusterHistory: Sendable {
     mutating func add(_ counts: RequestCounts) { unsampled.add(counts) }
 
     /// Adds the requests and the change of space since the previous sample to the current minute.
-    mutating func sample(_ disks: [Disk: DiskSpace], at now: ContinuousClock.Instant) {
+    mutating func sample(
+        _ disks: [Disk: DiskSpace], jobs: [JobKind] = [], at now: ContinuousClock.Instant
+    ) {
+        recentJobs = recentJobs.filter { now - $0.value <= Self.reportDelay }
+        for kind in jobs { recentJobs[kind] = now }
         let origin = origin ?? now
         let counts = exchange(&unsampled, with: RequestCounts())
         self.origin = origin
@@ -60,13 +76,18 @@ package struct ClusterHistory: Sendable {
         period.seconds += (now - before.at) / .seconds(1)
         period.counts.add(counts)
         period.freeBytes = disks.values.reduce(0) { $0 + Double($1.free) }
-        for (disk, space) in disks {
+        let isRefilling = !Self.refills.isDisjoint(with: recentJobs.keys)
+        let isMoving = !Self.moves.isDisjoint(with: recentJobs.keys)
+        if !isRefilling { period.growthSeconds += (now - before.at) / .seconds(1) }
+        for (disk, space) in disks where !isRefilling {
             // A server or disk that comes or goes is no growth, so the total size must be the same.
             // A small difference is allowed, because the size of a ZFS dataset varies.
             guard let old = before.disks[disk],
                 max(old.total, space.total) - min(old.total, space.total) <= space.total / 1000
             else { continue }
-            period.growth[disk.type, default: 0] += Double(old.free) - Double(space.free)
+            let growth = Double(old.free) - Double(space.free)
+            period.growth[disk.type, default: 0] += growth
+            if isMoving { period.growthDuringMoves[disk.type, default: 0] += growth }
         }
         minutes.append(period)
     }
@@ -77,9 +98,17 @@ package struct ClusterHistory: Sendable {
     /// The time that all samples cover.
     package var seconds: Double { minutes.reduce(0) { $0 + $1.seconds } }
 
-    /// Returns the bytes by which the disks of a type have filled in ``seconds``.
+    /// The time in which growth was measured, which leaves out repairs and drains.
+    package var growthSeconds: Double { minutes.reduce(0) { $0 + $1.growthSeconds } }
+
+    /// Returns the bytes by which the disks of a type have filled in ``growthSeconds``.
+    ///
+    /// Data from another disk type counts only as far as new data has taken its place there.
     package func growth(of diskType: String) -> Double {
-        minutes.reduce(0) { $0 + ($1.growth[diskType] ?? 0) }
+        let own = minutes.reduce(0.0) { $0 + ($1.growth[diskType] ?? 0) }
+        let arrived = minutes.reduce(0.0) { $0 + ($1.growthDuringMoves[diskType] ?? 0) }
+        let freedElsewhere = own - minutes.flatMap(\.growth.values).reduce(0, +)
+        return own - max(0, min(arrived, freedElsewhere))
     }
 
     /// Joins the minutes into at most `limit` periods of equal length, with `nil` for each gap.

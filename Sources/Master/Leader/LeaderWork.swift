@@ -76,7 +76,8 @@ extension MasterCore {
             let isLate = shared.leader?.warmUp.expire(now: now) ?? false
             shared.topology.endFallbacks()
             let disks = ClusterHistory.disks(in: shared.topology)
-            shared.history.sample(disks, at: now)
+            let jobs = shared.leader?.scheduler.running.values.map(\.kind) ?? []
+            shared.history.sample(disks, jobs: jobs, at: now)
             return (shared.layoutsToGrow(now: now), isLate)
         }
         if isLate {

@@ -6,17 +6,21 @@ import Pages
 struct SpaceForecast {
     /// The seconds of history that a forecast needs; with fewer, every large upload would cause
     /// one.
-    static let shortestHistory = 600.0
+    static let shortestHistory = 6 * 3600.0
     private static let day = 86_400.0, nearDays = 30.0
 
     let history: ClusterHistory
+    /// The bytes that running jobs have copied, whose originals have yet to be deleted.
+    var copiedBytes = 0.0
+
+    var hasEnoughHistory: Bool { history.growthSeconds >= Self.shortestHistory }
 
     /// Returns a note for each disk type that will soon be full.
     ///
     /// `usable` has an entry for each replication setting, the most common first, and only that one
     /// counts.
     func issues(_ usable: @autoclosure () -> [UsableSpace]) -> [HealthIssue] {
-        guard history.seconds >= Self.shortestHistory else { return [] }
+        guard hasEnoughHistory else { return [] }
         var types: Set<String> = []
         return usable().filter { types.insert($0.diskType).inserted }.compactMap {
             issue(diskType: $0.diskType, room: Double($0.bytes) * Double($0.replication.copies))
@@ -26,7 +30,7 @@ struct SpaceForecast {
     /// Returns the note for a disk type with `room` usable bytes, or `nil` if they last long
     /// enough.
     func issue(diskType: String, room: Double) -> HealthIssue? {
-        let daily = history.growth(of: diskType) / history.seconds * Self.day
+        let daily = (history.growth(of: diskType) - copiedBytes) / history.growthSeconds * Self.day
         guard room > 0, room <= daily * Self.nearDays else { return nil }
         let days = room / daily
         let time =
