@@ -257,8 +257,7 @@ package struct Executor: Sendable {
                 && !servers.contains(where: \.isSilent)
             try environment.withState { scheduler, _, _ in scheduler.areMissingShardsLost = areLost
             }
-            _ = await environment.commit(
-                catalog.directoryChanges(connected: connected, absent: absent, conditions))
+            _ = await environment.commit(catalog.directoryChanges(connected, conditions))
             // Wake early to record a new server, because a later leader waits only for the servers
             // that the catalog lists.
             let pause = Duration.milliseconds(min(200 + catalog.directories.count, 5000))
@@ -330,28 +329,5 @@ package struct Executor: Sendable {
                 throw Executor.lostLeadership
             }
         }
-    }
-}
-
-extension Catalog {
-    fileprivate func directoryChanges(
-        connected: [DirectoryRow], absent: [DirectoryRow], _ conditions: Conditions
-    )
-        -> [CatalogChange]
-    {
-        var rows = connected.filter { directories[$0.id] != $0 }
-        // A known directory that appears at another's address has only swapped addresses with it.
-        let new = rows.filter { directories[$0.id] == nil && !$0.path.isEmpty }
-        let takenPlaces = Set(new.map { [$0.url, $0.path] })
-        let now = max(1, conditions.wallSeconds)
-        for old in absent {
-            var row = old
-            if row.lastSeen == 0, !conditions.isWarmingUp { row.lastSeen = now }
-            if row.replacedAt == nil, takenPlaces.contains([row.url, row.path]) {
-                row.replacedAt = now
-            }
-            if row != old { rows.append(row) }
-        }
-        return rows.sorted { $0.id < $1.id }.prefix(Scheduler.pageLimit).map { .putDirectory($0) }
     }
 }
