@@ -216,6 +216,21 @@ import Testing
         #expect(try [1, 2].map(world.generations) == [[2, 3, 4], [1, 2, 3, 4]])
     }
 
+    @Test func `a volume that was unreachable is tried again after the others`() async throws {
+        let world = try await makeWorld("a", "b")
+        let cluster = world.cluster
+        cluster.change(1) { $0.isDown = true }
+        var options = BackupOptions()
+        options.roundPause = .zero
+        let source = ModelConnection(cluster: cluster, steps: Steps(), bug: nil, meanwhile: {})
+        let generation = try await BackupRun.perform(from: source, to: world.directory(), options) {
+            _, _ in
+            cluster.change(1) { $0.isDown = false }
+        }
+        #expect(generation.isComplete)
+        try world.verify(1)
+    }
+
     @Test func `incomplete runs keep the last complete generation`() async throws {
         let world = try await makeWorld("a", "b", "c")
         _ = try await world.backUp(BackupOptions(keeping: 2))

@@ -43,6 +43,7 @@ struct BackupWorld: Sendable {
     ) async throws -> Generation {
         var options = options
         options.retryPause = .zero
+        options.roundPause = .zero
         options.syncInterval = .zero
         let source = ModelConnection(cluster: cluster, steps: steps, bug: bug, meanwhile: meanwhile)
         return try await steps.run { [options] in

@@ -25,15 +25,18 @@ package struct AdminSession: Sendable {
     private static let responseLimit = 64 << 20
 
     /// Finds the leader through `masters`, and runs `body` with a session.
+    ///
+    /// `patience` replaces the usual wait for a leader, and also covers masters that do not respond.
     package static func with<Value: Sendable>(
-        _ masters: MasterList,
+        _ masters: MasterList, patience: Duration? = nil,
         _ body: @escaping @Sendable (AdminSession) async throws(ClientFailure) -> Value
     ) throws(ClientFailure) -> Value {
         try ClusterClient.with(masters: masters, responseLimit: responseLimit) {
             client async throws(ClientFailure) in
             let channels = PeerChannels(loops: Loops.shared)
             let cluster = AdminSession(
-                firstLeader: try await awaitLeader(client), channels: channels, client: client)
+                firstLeader: try await awaitLeader(client, patience), channels: channels,
+                client: client)
             let result: Result<Value, ClientFailure>
             do throws(ClientFailure) {
                 result = .success(try await body(cluster))
@@ -45,16 +48,23 @@ package struct AdminSession: Sendable {
         }
     }
 
-    private static func awaitLeader(_ client: ClusterClient) async throws(ClientFailure)
+    private static func awaitLeader(_ client: ClusterClient, _ patience: Duration?)
+        async throws(ClientFailure)
         -> PeerAddress
     {
-        let end = ContinuousClock.now + leaderTimeout
+        let began = ContinuousClock.now
+        let end = began + (patience ?? leaderTimeout)
         while true {
-            if let leader = try await client.findLeader() { return leader }
+            do throws(ClientFailure) {
+                if let leader = try await client.findLeader() { return leader }
+            } catch {
+                guard patience != nil, ContinuousClock.now < end else { throw error }
+            }
             guard ContinuousClock.now < end else {
                 throw ClientFailure("no leader: run `weed cluster status` for details")
             }
-            try? await Task.sleep(for: ClusterClient.pause)
+            let isOutage = ContinuousClock.now - began > leaderTimeout
+            try? await Task.sleep(for: isOutage ? .seconds(1) : ClusterClient.pause)
         }
     }
 }

@@ -19,6 +19,10 @@ package struct BackupOptions: Sendable {
     /// ignores both.
     package var replication: ReplicaPlacement?
     package var ttl: TimeToLive?
+    /// How long unreachable volumes are tried again, once the others are saved; `nil` for one try.
+    package var patience: Duration?
+    /// The pause before each such round, which is enough for an ordinary election.
+    var roundPause = Duration.seconds(2)
     /// The pause before a volume is tried again.
     var retryPause = Duration.milliseconds(500)
     /// The interval between syncs of a transfer, which bounds the work lost to an interruption.

@@ -175,11 +175,20 @@ package struct BackupRun {
         for id in failed { report(id, .failure(absence(of: [id]))) }
         var queue = volumes[...]
         var postponed: Set<VolumeID> = []
-        while let (name, size) = queue.popFirst() {
+        var retries = RetryRounds(options, console: directory.console)
+        while true {
+            if queue.isEmpty {
+                queue = try await retries.next().compactMap { planned[$0] }[...]
+                saver.failures = [:]
+            }
+            guard let (name, size) = queue.popFirst() else { break }
             meter.note("volume \(name.id)")
             let result: Result<VolumeSaver.Outcome, ClientFailure>
             do {
                 result = try await backUp(name, with: &saver)
+            } catch let error as VolumeSaver.Unreachable {
+                if retries.add(name.id) { continue }
+                result = .failure(ClientFailure("not backed up: \(error)"))
             } catch  where LocalFault(error) == .diskFull {
                 // The volumes that an earlier run has left with two copies go first, to make room.
                 postponed.insert(name.id)
@@ -234,7 +243,8 @@ package struct BackupRun {
 
     /// Backs up and prunes one volume.
     ///
-    /// Throws only on a full disk or cancellation. Other errors are returned as the result.
+    /// Throws only on a full disk, an unreachable volume or cancellation. Other errors are returned
+    /// as the result.
     private mutating func backUp(
         _ name: VolumeName, with saver: inout VolumeSaver
     ) async throws -> Result<VolumeSaver.Outcome, ClientFailure> {
@@ -248,6 +258,7 @@ package struct BackupRun {
             guard case .partial(let problem) = outcome else { return .success(outcome) }
             return .failure(ClientFailure("backed up in part: \(problem)"))
         } catch  where LocalFault(error) != .diskFull && !Task.isCancelled {
+            if error is VolumeSaver.Unreachable { throw error }
             let advice = LocalFault(error) == nil ? "" : "; " + LocalFault.accessAdvice(directory)
             return .failure(ClientFailure("not backed up: \(error)\(advice)"))
         }

@@ -28,6 +28,11 @@ struct VolumeSaver {
         }
     }
 
+    /// The failure to reach the leader or any replica, which a restart may end.
+    struct Unreachable: Error, CustomStringConvertible {
+        let description: String
+    }
+
     /// The maximum number of attempts per volume; a concurrent vacuum or move fails an attempt.
     private static let attempts = 5
     /// The number of consecutive failures after which a server is skipped, to avoid more timeouts.
@@ -45,19 +50,20 @@ struct VolumeSaver {
     mutating func save(_ id: VolumeID) async throws -> Outcome {
         let history = directory.history(of: id)
         var tried: [PeerAddress] = []
-        var failure = ClientFailure("no member is connected; see `weed cluster status`")
+        var failure: any Error = Unreachable(
+            description: "no member is connected; see `weed cluster status`")
         for attempt in 1...VolumeSaver.attempts {
             if attempt > 1 { try await Task.sleep(for: options.retryPause) }
-            let members = try await source.members(of: id)
+            let members = try await self.members(of: id)
             guard let members, !members.isDeleted else {
                 return try await noteAbsence(history, isDeleted: members != nil)
             }
             try checkName(of: members.info, history)
             let nodes = members.nodes.filter { failures[$0, default: 0] < VolumeSaver.failureLimit }
             if nodes.isEmpty, attempt == 1, !members.nodes.isEmpty {
-                failure = ClientFailure("\(members.nodes.listed(8)): not responding")
+                failure = Unreachable(description: "\(members.nodes.listed(8)): not responding")
             }
-            guard !nodes.isEmpty else { break }
+            guard !nodes.isEmpty else { throw Unreachable(description: "\(failure)") }
             do {
                 // A server that has failed is the last choice.
                 let replicas = try await ask(
@@ -65,10 +71,18 @@ struct VolumeSaver {
                 )
                 return try await copy(members, from: replicas, history) { tried.append($0.node) }
             } catch  where LocalFault(error) == nil {
-                failure = ClientFailure(thrown: error)
+                failure = error is Unreachable ? error : ClientFailure(thrown: error)
             }
         }
         throw failure
+    }
+
+    private func members(of id: VolumeID) async throws -> VolumeMembers? {
+        do {
+            return try await source.members(of: id)
+        } catch  where !Task.isCancelled {
+            throw Unreachable(description: "\(error)")
+        }
     }
 
     /// Throws if the volume's name is unusable, or its id has backups from another collection.
@@ -107,7 +121,9 @@ struct VolumeSaver {
                 errors.append("\(error)")
             }
         }
-        guard !replicas.isEmpty else { throw ClientFailure(errors.joined(separator: "; ")) }
+        guard !replicas.isEmpty else {
+            throw Unreachable(description: errors.joined(separator: "; "))
+        }
         return replicas
     }
 

@@ -1,6 +1,6 @@
 package import ClusterClient
 import Glibc
-import Model
+package import Model
 import Needles
 package import Platform
 
@@ -139,6 +139,11 @@ package struct BackupDirectory: Sendable {
     /// The volumes that have generations, ascending.
     func volumes() throws -> [VolumeID] {
         try disk.listIfPresent(volumesFolder).compactMap { VolumeID($0) }.sorted()
+    }
+
+    /// The largest id of a volume that has a backup here; `nil` if there is none, or on an error.
+    package var maxVolumeID: VolumeID? {
+        try? volumes().last { try !history(of: $0).generations().isEmpty }
     }
 
     func history(of id: VolumeID) -> VolumeHistory {

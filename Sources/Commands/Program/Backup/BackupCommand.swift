@@ -33,6 +33,7 @@ struct BackupCommand: Previewable {
     let directory: String
     let scope: ScopeFlags
     let generations: Int?
+    let patience: Int?
     let megabytesPerSecond: Int
     let isFull, rebinds: Bool
     let settings: SettingFlags
@@ -50,6 +51,9 @@ struct BackupCommand: Previewable {
                 + "\(BackupOptions.defaultGenerations).")
         megabytesPerSecond = flags.value(
             "limitMBps", default: 0, "Transfer rate limit in MB/s; 0 is unlimited.")
+        patience = flags.optional(
+            "patience",
+            "Seconds to wait for a leader, and again for volumes whose servers are down.")
         isFull = flags.isOn(
             "full", "Copy everything again, sharing nothing with earlier generations.")
         rebinds = flags.local {
@@ -78,12 +82,16 @@ struct BackupCommand: Previewable {
         guard (0...1_000_000).contains(megabytesPerSecond) else {
             throw UsageError("-limitMBps must be 0 (no limit) to 1000000")
         }
+        guard (0...86_400).contains(patience ?? 0) else {
+            throw UsageError("-patience must be 0 to 86400")
+        }
         try OutputPath.check(metricsFile, flag: "metricsFile")
         var options = BackupOptions()
         options.scope = try scope.scope()
         options.generations = generations
         options.bytesPerSecond = megabytesPerSecond << 20
         options.isFull = isFull
+        options.patience = patience.map { .seconds($0) }
         options.rebinds = rebinds
         options.replication = try settings.replication()
         options.ttl = try settings.ttl()
@@ -132,7 +140,8 @@ struct BackupCommand: Previewable {
         running.withLock { $0 = reporter }
         let outcomes = Outcomes(output)
         func backUp() throws -> Generation {
-            try AdminSession.with(masters) { cluster async throws(CommandFailure) in
+            try AdminSession.with(masters, patience: options.patience) {
+                cluster async throws(CommandFailure) in
                 try await CommandFailure.catching {
                     try await BackupRun.perform(
                         from: RemoteSource(cluster, console: .terminal), to: directory, options,
@@ -160,8 +169,10 @@ struct BackupCommand: Previewable {
         }
         running.withLock { $0 = nil }
         switch made {
-        case .success(let generation): reporter.report(error: generation.shortfall)
-        case .failure(let error): reporter.report(error: "\(error)")
+        case .success(let generation):
+            reporter.report(error: generation.shortfall, maxVolumeID: directory.maxVolumeID)
+        case .failure(let error):
+            reporter.report(error: "\(error)", maxVolumeID: directory.maxVolumeID)
         }
         let result = Result { try conclude(made.get(), outcomes, options.scope) }
         let metrics = Result { try writeMetrics((try? result.get()) != nil) }

@@ -41,15 +41,16 @@ struct BackupReporter: Sendable {
     /// Reports the run, which was complete if `error` is `nil`.
     ///
     /// A failure of the report is only a warning, because the backup itself is not affected.
-    func report(error: String?) {
+    func report(error: String?, maxVolumeID: VolumeID? = nil) {
         let reason = String(
             String.UnicodeScalarView((error ?? "").unicodeScalars.prefix(Self.errorLimit)))
         let seconds = (ContinuousClock.now - began).components.seconds
+        let newest = maxVolumeID.map { [("maxVolumeId", "\($0)")] } ?? []
         let parameters =
             name + [
                 ("run", run), ("host", AdminSession.hostName), ("seconds", "\(seconds)"),
                 ("error", reason),
-            ]
+            ] + newest
         do {
             try AdminSession.with(masters) { cluster async throws(CommandFailure) in
                 _ = try await cluster.postToLeader("/vol/backup", parameters)
