@@ -4,6 +4,8 @@
     failing     status, the page and the metrics show the age and a failing schedule, until it succeeds or is forgotten
     limits      bad reports are refused, and many one-off backups displace no schedule
     elections   backups outlast the death of leaders, and their results a restart of all masters
+    reboot      a patient run waits for the master, and then for the volume server
+    dead_disk   status offers to restore only saved volumes, and the disk stays with its server at a new address
     secure      a run reports with TLS and tokens, and the refusal of a white list names its remedy once
     standby     a standby keeps the results of its own backups
     mixed       masters of the release in OLD_WEED take backups, and keep the results
@@ -13,6 +15,7 @@ The binary is WEED_BINARY. The servers use free ports on loopback. clocks.py che
 
 import contextlib
 import os
+import shutil
 import signal
 import sys
 import time
@@ -133,6 +136,47 @@ def elections(cluster, ledger):
     ledger.check()
 
 
+def reboot(cluster, ledger):
+    cluster.start(1)
+    ledger.upload(3)
+    (master,), (server,) = cluster.masters, cluster.servers
+    # The new leader ends its warm-up as soon as this other server is back.
+    cluster.add(1)
+    cluster.stop(server)
+    cluster.wait("the record of the stop", lambda: cluster.ask("/cluster/report")["absentServers"][0].get("lastSeen"))
+    master.kill()
+    run = cluster.spawn("backup", "-dir=backup", "-patience=100", cluster.master_flag)
+    cluster.run("backup -dir=other -patience=1", code=1, says="cannot reach")
+    master.start()
+    check(any("waiting up to 100 s" in line for line in run.stdout), "the run has not waited for the volume server")
+    cluster.run("backup -dir=other -patience=3", code=1, says="no member is connected")
+    cluster.join(server)
+    cluster.finish(run, says="generation 1 is complete")
+
+
+def dead_disk(cluster, _):
+    cluster.start(1)
+    (server,), (saved,) = cluster.servers, cluster.grow("old", "-count=1")
+    cluster.run("backup -dir=backup")
+    (newer,) = cluster.grow("new", "-count=1")
+    cluster.stop(server)
+    (second := cluster.base / "second").mkdir()
+    server.words.append(disks := f"-dir={server.directory},{second}")
+    cluster.join(server)
+    cluster.wait("the second disk", (second / "cluster.json").exists)
+    cluster.stop(server)
+    shutil.rmtree(server.directory)
+    server.directory.mkdir()
+    cluster.join(server)
+    cluster.run("backup -dir=backup", code=1)
+    advice = cluster.run("status", code=1, says=f"-replaceLost {saved} -master")
+    follow(cluster, next(command for command in printed_commands(advice) if f"volume forget {newer} " in command))
+    cluster.run("restore -dir=backup -replaceLost", saved)
+    cluster.stop(server)
+    cluster.join(cluster.new_server(disks))
+    cluster.wait("one server", lambda: cluster.run("status", code=None, says="Volume servers:  1 of 1 up\n"))
+
+
 def secure(cluster, ledger):
     cluster.start(0, flags=["-whiteList=192.0.2.1"])
     output = cluster.run("backup -dir=backup", code=1, says="401")
@@ -192,4 +236,4 @@ def mixed(cluster, ledger):
 
 
 if __name__ == "__main__":
-    run_scenarios("backup-reports", __doc__, [failing, limits, elections, secure, standby, mixed], prepare=Ledger)
+    run_scenarios("backup-reports", __doc__, [failing, limits, elections, reboot, dead_disk, secure, standby, mixed], prepare=Ledger)

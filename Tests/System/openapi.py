@@ -228,7 +228,7 @@ class Tour:
 
     def backups(self) -> None:
         for run, result in enumerate([{}, {"error": "disk full"}]):
-            self.call("master", "reportBackup", directory="/backup", volumes="1-3", run=str(run), host="store1", seconds=5, **result)
+            self.call("master", "reportBackup", directory="/backup", volumes="1-3", run=str(run), host="store1", seconds=5, maxVolumeId=3, **result)
         self.call("master", "getClusterReport")
         for status in 200, 406:
             self.call("master", "forgetBackup", status, directory="/backup", volumes="1-3")

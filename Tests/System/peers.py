@@ -8,6 +8,7 @@ changes. WEED_BINARY names the binary.
 import json
 import os
 import random
+import shutil
 import socket
 import subprocess
 import sys
@@ -204,6 +205,40 @@ def wiped(lab):
     assert status(HOSTS[0])["TopologyId"] == kept
 
 
+def remembered(lab):
+    """The first server loses the disk with its master's state, and rejoins without useful -peers. Status warns until it has some."""
+    first, disk, second = HOSTS[0], lab.directory / HOSTS[0], lab.directory / "second"
+    second.mkdir()
+
+    def notes():
+        return [note for note in get(HOSTS[1], "/cluster/report").get("troubles", []) if "may not find" in note["title"]]
+
+    def restart(peers, *lost):
+        lab.stop(first)
+        for directory in lost:
+            shutil.rmtree(directory)
+            directory.mkdir()
+        lab.start(first, "server", f"-dir={disk},{second}", f"-master.peers={peers}")
+
+    restart("")
+    for host in HOSTS[1:]:
+        lab.start(host, "master", f"-peers={first}:9333")
+    lab.wait("one cluster", lambda: is_one_cluster(HOSTS) and "fid" in get(first, "/dir/assign"))
+    lab.wait("the list of masters", lambda: all(host in (second / "cluster.json").read_text() for host in HOSTS))
+    kept = status(first)["TopologyId"]
+    lab.start("127.0.0.15", "master", "-peers=none")
+    for peers in ("", "127.0.0.15:9333", f"{first}:9333,127.0.0.14:9333"):
+        restart(peers, disk)
+        lab.wait(f"the master to return with -peers={peers}", lambda: is_one_cluster(HOSTS))
+    lab.wait("the warning", notes)
+    (note,) = notes()
+    assert note["effect"] == "note" and [reason.split(":")[0] for reason in note["reasons"]] == [first], note
+    assert f"`{FULL_LIST}`" in note["remedy"], note
+    restart(FULL_LIST, disk, second)
+    lab.wait("the master to return without a disk", lambda: is_one_cluster(HOSTS) and not notes())
+    assert status(first)["TopologyId"] == kept
+
+
 def late(lab):
     """A server's own name resolves only after it has started."""
     lab.start("masters.test", "master")
@@ -216,7 +251,7 @@ def main():
     if "PEERS_INSIDE" not in os.environ:
         os.execvpe("unshare", ["unshare", "-rnm", sys.executable, *sys.argv], {**os.environ, "PEERS_INSIDE": "1"})
     subprocess.run(["sh", "-ec", "ip link set lo up; mount --bind /dev/null /etc/resolv.conf"], check=True)
-    scenarios = {one.__name__: one for one in (headless, balanced, twins, outage, merge, split, wiped, late)}
+    scenarios = {one.__name__: one for one in (headless, balanced, twins, outage, merge, split, wiped, remembered, late)}
     for name in sys.argv[1:] or scenarios:
         with tempfile.TemporaryDirectory(prefix="weed-peers-") as directory:
             lab = Lab(directory)

@@ -1047,6 +1047,7 @@ paths:
         - {name: run, in: query, required: true, description: A random text. A repeated report counts once., schema: {type: string}}
         - {name: host, in: query, description: The machine that made the backup., schema: {type: string}}
         - {name: seconds, in: query, description: How long the run took., schema: {type: integer, format: int64, minimum: 0}}
+        - {name: maxVolumeId, in: query, description: The largest id of a volume in the backup., schema: {type: integer, format: int64, minimum: 0}}
         - {name: error, in: query, description: Why the run was not complete. The first 400 characters are kept., schema: {type: string}}
         - $ref: "#/components/parameters/pretty"
       responses:

@@ -46,6 +46,21 @@ import Testing
         #expect(schedule(at: [0, 24, 48], error: "full").state(at: time(1000)).needsAttention)
     }
 
+    @Test func `a volume is newer than the backups only if each of them says so`() throws {
+        #expect(!BackupSchedules(note: []).predate(8))
+        let file = try #require(
+            Files.read(Repository.fixtures + "/backup/schedules-volume-id.json"))
+        var all = BackupSchedules(note: file)
+        #expect(all.note == Array(file.dropLast()))
+        #expect(all.predate(8) && !all.predate(7))
+        var run = BackupSchedule.Run(id: "new", host: "", started: 0, ended: 0, maxVolumeId: 2)
+        try all.add(run, to: all.schedules[0].name)
+        #expect(all.predate(8) && !all.predate(7))
+        run.maxVolumeId = nil
+        try all.add(run, to: .init(directory: "/other"))
+        #expect(!all.predate(8))
+    }
+
     @Test func `the stored note keeps its format`() throws {
         let file = try #require(Files.read(Repository.fixtures + "/backup/schedules.json"))
         let stored = Array(file.dropLast())

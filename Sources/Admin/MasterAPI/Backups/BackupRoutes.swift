@@ -26,7 +26,8 @@ struct BackupRoutes {
         let run = BackupSchedule.Run(
             id: Self.plain(parameters["run"], limit: Self.wordLimit),
             host: Self.plain(parameters["host"], limit: Self.wordLimit),
-            started: now - min(now, seconds), ended: now, error: error.isEmpty ? nil : error)
+            started: now - min(now, seconds), ended: now, error: error.isEmpty ? nil : error,
+            maxVolumeId: try parameters.number("maxVolumeId", as: VolumeID.self))
         return try await change(name, parameters) { all throws(Refusal) in
             try all.add(run, to: name)
         }

@@ -40,6 +40,8 @@ struct BackupSchedule: Codable, Sendable, Equatable {
         var started, ended: UInt64
         /// Why the run made no complete generation; `nil` if it did.
         var error: String?
+        /// The largest id of a volume in the backup directory after the run; `nil` if unknown.
+        var maxVolumeId: VolumeID?
     }
 
     enum State: String {
@@ -81,7 +83,10 @@ struct BackupSchedule: Codable, Sendable, Equatable {
 
     mutating func add(_ run: Run) {
         guard run.id != last.id else { return }
+        let earlier = last.maxVolumeId ?? 0
         last = run
+        // Several disks may take turns at one path, and the one that is away keeps its volumes.
+        last.maxVolumeId = run.maxVolumeId.map { max($0, earlier) }
         count(run)
     }
 

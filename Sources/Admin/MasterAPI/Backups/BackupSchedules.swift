@@ -31,6 +31,11 @@ struct BackupSchedules: Codable, Sendable, Equatable {
         }
     }
 
+    /// Returns whether backups are known, and a volume is newer than all that they have saved.
+    func predate(_ volume: VolumeID) -> Bool {
+        !schedules.isEmpty && schedules.allSatisfy { ($0.last.maxVolumeId ?? .max) < volume }
+    }
+
     /// Records a run, and drops the oldest one-off backups if there is no room.
     mutating func add(_ run: BackupSchedule.Run, to name: BackupSchedule.Name) throws(Refusal) {
         if let index = schedules.firstIndex(where: { $0.name == name }) {

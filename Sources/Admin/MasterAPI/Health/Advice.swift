@@ -17,15 +17,20 @@ struct Advice {
     let master: String
     /// The reasons why the catalog cannot be enabled yet, one message each.
     let blockers: [String]
+    let backups: BackupSchedules
     /// The volume that ``health`` describes, or `nil` if it describes the cluster.
     var only: VolumeID?
 
-    init(_ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String]) {
+    init(
+        _ leader: ClusterView.LeaderHealth, master: String, _ blockers: [String],
+        backups: BackupSchedules
+    ) {
         view = leader.view
         health = leader.health
         unconvertedVolumes = leader.unconvertedVolumes
         self.master = master
         self.blockers = blockers
+        self.backups = backups
     }
 
     func command(_ words: String) -> String { PrintedCommand.weed(words, master: master) }

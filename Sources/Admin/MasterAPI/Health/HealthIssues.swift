@@ -64,6 +64,21 @@ struct HealthIssues {
         return [split, unreachable].filter { !$0.reasons.isEmpty }
     }
 
+    /// Warns of masters that know their cluster only from their disks.
+    private func rejoinWarnings(_ view: MastersView) -> [HealthIssue] {
+        let reasons = core.peerIssues.filter { $0.kind == .uselessPeers }.map(\.text).sorted()
+        guard !reasons.isEmpty else { return [] }
+        let all = core.masters.masterAddresses(of: view.raftStatus).map(\.description)
+        return [
+            HealthIssue(
+                .note, "A master may not find this cluster again if it loses its disks",
+                reasons: reasons,
+                remedy:
+                    "Set its `peers` under `[master]` to `\(all.joined(separator: ","))`, or pass "
+                    + "that as `-peers` or `-master.peers`. This note ends with its next restart.")
+        ]
+    }
+
     private func failedReloads(_ view: ClusterView) -> [HealthIssue] {
         let masters =
             (core.configuration.access.hasFailedReload ? [core.advertised] : [])
@@ -97,7 +112,8 @@ struct HealthIssues {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
         let advice = Advice(
-            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers)
+            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
+            backups: BackupHealth(core).all)
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
         let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses + mirror
         let backups = BackupHealth(core).issues(master: core.advertised)
@@ -117,13 +133,14 @@ struct HealthIssues {
                     replication: core.configuration.defaultReplication
                 ).issues
         }
-        let forecasts = SpaceForecast(history: leader.view.history).issues(
+        let copied = leader.view.scheduler.running.values.reduce(0.0) { $0 + Double($1.copied) }
+        let forecasts = SpaceForecast(history: leader.view.history, copiedBytes: copied).issues(
             ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication).usable
         )
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
-        all += backups
+        all += backups + rejoinWarnings(view.masters)
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 

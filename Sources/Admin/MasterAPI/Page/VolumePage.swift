@@ -48,7 +48,7 @@ enum VolumePage {
         var advice = Advice(
             ClusterView.LeaderHealth(view: view, health: health, drains: []),
             master: core.advertised,
-            core.currentMasters.raftStatus.catalogBlockers)
+            core.currentMasters.raftStatus.catalogBlockers, backups: BackupHealth(core).all)
         advice.only = id
         let issues =
             health.isWarmingUp ? [view.warmUp] : advice.volumes + advice.servers(of: volume)
