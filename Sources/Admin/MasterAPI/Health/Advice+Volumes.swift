@@ -78,16 +78,23 @@ extension Advice {
                 + command("volume -dir=<directory>") + "."
         // Forgetting a volume would abandon the files that its shards can still restore.
         let hopeless = volumes.filter { commands(.lost, of: $0) == [.forget] && !$0.set.isTiered }
+        let restorable = hopeless.filter { !backups.predate($0.set.id) }
+        let unsaved = hopeless.filter { backups.predate($0.set.id) }
         var options: [String] = []
-        if let forget = RemedyText(self, .lost, hopeless, [.forget]) {
+        if let forget = RemedyText(self, .lost, restorable, [.forget]) {
             options.append(
                 "If they are lost for good, " + restore(forget.named) + ". "
                     + forget.sentence("Without a backup, give them up"))
         }
+        if let forget = RemedyText(self, .lost, unsaved, [.forget]) {
+            options.append(
+                "No backup that the leader knows of has volume \(forget.named.ids.listed(8)). "
+                    + forget.sentence("If you have no other, give up what is lost for good"))
+        }
         let incomplete = view.topology.sortedServers.filter {
             $0.condition.problems.contains { $0.kind == .unusable }
         }
-        if !hopeless.isEmpty, !incomplete.isEmpty {
+        if !restorable.isEmpty, !incomplete.isEmpty {
             options.append(
                 "Before you restore to \(incomplete.map(\.url).listed(5)), replace the missing disk "
                     + "or take it out of `-dir`, and restart the server")
