@@ -111,6 +111,10 @@ public final class Volume: Sendable {
         /// The offset in the data file below which every record is in the on-disk index.
         var watermark: UInt64
         var counts: Counts { didSet { signal?.raise() } }
+        /// The log is no part of ``counts``, which every batch of writes copies.
+        var deleteLog: DeleteLog
+        /// Whether ``deleteLog`` has changed without a new record since the last checkpoint.
+        var hasRedatedDeletes = false
         var replication: ReplicaPlacement { didSet { signal?.raise() } }
         var restrictions = WriteRestrictions() { didSet { signal?.raise() } }
         /// Recovery work, such as truncating a torn record, that is deferred until the first write
@@ -139,7 +143,9 @@ public final class Volume: Sendable {
         var tally: DigestTally? { didSet { signal?.raise() } }
 
         /// Whether the index on disk is out of date.
-        var needsCheckpoint: Bool { end > watermark || damageToSave != savedDamage }
+        var needsCheckpoint: Bool {
+            end > watermark || damageToSave != savedDamage || hasRedatedDeletes
+        }
 
         /// All entries that are not in the index yet: `flushing` merged with `recent`.
         var unindexed: RecentMap {

@@ -63,15 +63,13 @@ struct FileAges: Equatable {
         buffer.writeMultipleIntegers(firstWrite, formerSize, firstUncountedKey ?? 0)
         buffer.writeInteger(UInt8(firstUncountedKey == nil ? 0 : 1))
         expiring.write(to: &buffer)
-        buffer.writeInteger(Self.checksum(of: buffer, for: checkpoint))
+        buffer.writeInteger(Checkpoint.checksum(ofRow: buffer, for: checkpoint))
         return buffer
     }
 
     /// Returns `nil` if the bytes are damaged, or an earlier release has written a newer checkpoint.
     init?(_ bytes: ByteBuffer, for checkpoint: ByteBuffer) {
-        var rest = bytes
-        guard rest.readableBytes >= 4, var body = rest.readSlice(length: rest.readableBytes - 4),
-            rest.readInteger(as: UInt32.self) == Self.checksum(of: body, for: checkpoint),
+        guard var body = Checkpoint.body(ofRow: bytes, for: checkpoint),
             let (first, size, key, flags) = body.readMultipleIntegers(
                 as: (UInt64, UInt64, UInt64, UInt8).self), flags <= 1,
             let expiring = ExpiryTable(reading: &body)
@@ -80,10 +78,5 @@ struct FileAges: Equatable {
         formerSize = size
         self.expiring = expiring
         firstUncountedKey = flags == 1 ? key : nil
-    }
-
-    private static func checksum(of body: ByteBuffer, for checkpoint: ByteBuffer) -> UInt32 {
-        CRC32C.checksum(
-            body.readableBytesSpan, continuing: CRC32C.checksum(checkpoint.readableBytesSpan))
     }
 }

@@ -1,3 +1,4 @@
+package import Model
 package import Platform
 import Synchronization
 
@@ -11,6 +12,25 @@ extension Volume {
     /// Each is 0 if there is none. A compaction keeps both, unless it leaves no file.
     package var history: (firstWrite: UInt64, formerSize: UInt64) {
         state.withLock { ($0.counts.ages.firstWrite, $0.counts.ages.formerSize) }
+    }
+
+    /// Returns the deletes that a server reports, each with the latest time that it may have had.
+    ///
+    /// A delete that is dated in the future counts from now on, or a clock that was once ahead
+    /// would hold back vacuums until that date.
+    package func recentDeletes(by trust: ClockTrust) -> DeleteLog {
+        let latest = wallSeconds + UInt64(ClockTrust.tolerance)
+        let log = state.withLock { state in
+            if state.deleteLog.groups.contains(where: { $0.second > latest }) {
+                state.deleteLog = state.deleteLog.redated { min($0, latest) }
+                state.hasRedatedDeletes = true
+            }
+            return state.deleteLog
+        }
+        let time = trust.time
+        // A jump that is not trusted yet may turn out to be a correction too.
+        return log.redated { time.latest($0) + UInt64(trust.jump) }
+            .within(DeleteLog.reportedSeconds, of: time.seconds)
     }
 
     /// The number of overwritten and deleted records, which does not change with time.

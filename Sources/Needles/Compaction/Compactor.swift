@@ -340,6 +340,7 @@ struct Compactor: ~Copyable, Sendable {
             state.watermark = final.watermark
             state.lastRecord = final.lastRecord
             state.counts = final.counts
+            state.deleteLog = final.deleteLog
             state.isDirty = false
             state.isDamaged = false
             state.damage = damaged

@@ -19,6 +19,8 @@ struct Checkpoint: Equatable {
     var fingerprint: UInt32 = 0
     /// Counts at the watermark.
     var counts = Counts()
+    /// The index stores this in a row of its own, which earlier releases ignore.
+    var deleteLog = DeleteLog()
     /// Whether the volume is read-only because of damage in the data file.
     var isDamaged = false
     /// Whether this index contains everything in the volume's SeaweedFS `.idx`, if there is one.
@@ -47,12 +49,14 @@ struct Checkpoint: Equatable {
 
     /// The checkpoint of a data file whose records end at `watermark`.
     init(
-        of data: DataFile, watermark: UInt64, lastRecord: UInt64, counts: Counts
+        of data: DataFile, watermark: UInt64, lastRecord: UInt64, counts: Counts,
+        deleteLog: DeleteLog
     ) throws(NeedleError) {
         revision = data.superBlock.revision
         self.watermark = watermark
         self.lastRecord = lastRecord
         self.counts = counts
+        self.deleteLog = deleteLog
         fingerprint = try Volume.fingerprint(data, record: lastRecord)
     }
 
@@ -85,6 +89,21 @@ struct Checkpoint: Equatable {
             files: files, deletes: deletes, deletedBytes: deletedBytes, maxKey: maxKey,
             lastAppend: lastAppend, lastWrite: lastWrite, damagedBytes: damaged,
             wasRebuiltOverGap: flags & 4 != 0 && damaged > 0, gapEnd: gapEnd)
+    }
+
+    /// Returns the checksum that ends a further row, and ties it to an encoded checkpoint.
+    static func checksum(ofRow body: ByteBuffer, for checkpoint: ByteBuffer) -> UInt32 {
+        CRC32C.checksum(
+            body.readableBytesSpan, continuing: CRC32C.checksum(checkpoint.readableBytesSpan))
+    }
+
+    /// Returns such a row without its checksum, or `nil` if that does not match.
+    static func body(ofRow row: ByteBuffer, for checkpoint: ByteBuffer) -> ByteBuffer? {
+        var rest = row
+        guard rest.readableBytes >= 4, let body = rest.readSlice(length: rest.readableBytes - 4),
+            rest.readInteger(as: UInt32.self) == checksum(ofRow: body, for: checkpoint)
+        else { return nil }
+        return body
     }
 }
 

@@ -8,6 +8,7 @@ struct IndexBuilder {
     /// Entries that are not in the index yet.
     private(set) var pending = RecentMap()
     var counts: Counts
+    var deleteLog: DeleteLog
     /// The digest of all live files, including those in `pending`.
     ///
     /// It is `nil` if the caller does not need a digest, or if a file's fingerprint is unknown.
@@ -22,6 +23,7 @@ struct IndexBuilder {
         self.index = index
         self.data = data
         counts = checkpoint?.counts ?? Counts()
+        deleteLog = checkpoint?.deleteLog ?? DeleteLog()
         lastRecord = checkpoint?.lastRecord ?? 0
         indexHasEntries = checkpoint != nil
     }
@@ -85,7 +87,13 @@ struct IndexBuilder {
             new.size = old.size
             new.isDeleted = true
             // A repeated delete keeps the time of the first.
-            if old.isDeleted { new.summary = try summarized(key)?.summary }
+            if old.isDeleted {
+                new.summary = try summarized(key)?.summary
+            } else {
+                deleteLog.add(
+                    bytes: data.length(size: old.size) + record.length,
+                    at: record.appendedAt / 1_000_000_000, size: record.end)
+            }
         }
         try put(key, new, replacing: old)
     }
@@ -163,7 +171,9 @@ struct IndexBuilder {
 
     /// Returns the checkpoint for the applied records, which end at `watermark`.
     func checkpoint(at watermark: UInt64) throws(NeedleError) -> Checkpoint {
-        try Checkpoint(of: data, watermark: watermark, lastRecord: lastRecord, counts: counts)
+        try Checkpoint(
+            of: data, watermark: watermark, lastRecord: lastRecord, counts: counts,
+            deleteLog: deleteLog)
     }
 
     /// Commits the pending entries to the index, along with `checkpoint` and the list of `damaged`

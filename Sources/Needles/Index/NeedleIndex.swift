@@ -20,6 +20,8 @@ final class NeedleIndex: Sendable {
 
     /// The key of the ``FileAges`` in the table `meta`, where the ``Checkpoint`` has key 0.
     private static let agesKey: UInt64 = 5
+    /// The key of the `DeleteLog` in that table.
+    private static let deleteLogKey: UInt64 = 6
 
     let volume: VolumeID
     let path: String
@@ -187,6 +189,10 @@ final class NeedleIndex: Sendable {
                     // Key 0 of `meta` holds the checkpoint.
                     try transaction.put(bytes.readableBytesSpan, for: 0, in: meta)
                     try transaction.put(ages.readableBytesSpan, for: Self.agesKey, in: meta)
+                    if !checkpoint.deleteLog.groups.isEmpty {
+                        let row = checkpoint.deleteLog.row(for: bytes)
+                        try transaction.put(row.readableBytesSpan, for: Self.deleteLogKey, in: meta)
+                    }
                 }
                 try writer.finish(transaction)
                 try putVolumeDigest(volumeDigest, transaction)
@@ -202,11 +208,12 @@ final class NeedleIndex: Sendable {
 
     /// The checkpoint stored last; `nil` when there is none or it cannot be read.
     func checkpoint() throws(NeedleError) -> Checkpoint? {
-        let (stored, ages) = try attempt { () throws(LMDBError) in
+        let (stored, ages, deletes) = try attempt { () throws(LMDBError) in
             try environment.read { transaction throws(LMDBError) in
                 (
                     try transaction.value(for: 0, in: meta),
-                    try transaction.value(for: Self.agesKey, in: meta)
+                    try transaction.value(for: Self.agesKey, in: meta),
+                    try transaction.value(for: Self.deleteLogKey, in: meta)
                 )
             }
         }
@@ -214,6 +221,9 @@ final class NeedleIndex: Sendable {
         guard var checkpoint = Checkpoint(bytes) else { return nil }
         if checkpoint.counts.files > 0 {
             checkpoint.counts.ages = FileAges(ByteBuffer(bytes: ages ?? []), for: bytes) ?? .unknown
+        }
+        if let deletes, let log = DeleteLog(row: ByteBuffer(bytes: deletes), for: bytes) {
+            checkpoint.deleteLog = log
         }
         return checkpoint
     }

@@ -54,6 +54,7 @@ extension Volume {
             state.flushing = flushing
             state.recent = state.recent.successor
             state.savedDamage = state.damageToSave
+            state.hasRedatedDeletes = false
             return (state, flushing)
         }
         let generation = snapshot.generation
@@ -65,7 +66,7 @@ extension Volume {
             "the data below the watermark is synced")
         var checkpoint = try Checkpoint(
             of: generation.data, watermark: snapshot.end, lastRecord: snapshot.lastRecord,
-            counts: snapshot.counts)
+            counts: snapshot.counts, deleteLog: snapshot.deleteLog)
         checkpoint.isDamaged = snapshot.isDamaged
         checkpoint.isComplete = snapshot.preparation?.hasForeignIndex != true
         let sorted = flushing.ascending

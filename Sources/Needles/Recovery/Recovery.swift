@@ -190,7 +190,8 @@ struct Recovery {
         report.scannedBytes += length - min(checkpoint.watermark, length) - walk.zeros
         var state = Volume.State(
             generation: generation, end: walk.end, watermark: checkpoint.watermark,
-            counts: builder.counts, replication: generation.data.superBlock.replication,
+            counts: builder.counts, deleteLog: builder.deleteLog,
+            replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
         state.recent = builder.pending
         state.lastRecord = builder.lastRecord
@@ -313,6 +314,7 @@ struct Recovery {
         checkpoint.isDamaged = isDamaged
         var state = Volume.State(
             generation: generation, end: walk.end, watermark: walk.end, counts: builder.counts,
+            deleteLog: builder.deleteLog,
             replication: data.superBlock.replication, nextGeneration: number + 1)
         state.lastRecord = builder.lastRecord
         state.damage = try walk.stillDamaged(builder)

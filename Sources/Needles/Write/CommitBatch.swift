@@ -58,8 +58,10 @@ struct CommitBatch: ~Copyable {
     private var pending: [PendingOperation]
     /// The lifetimes of the batch's files that have a TTL, with the offsets of their records.
     private var lifetimes: [(offset: UInt64, lifetime: Lifetime?)] = []
-    /// The clock reading for the write that is being staged.
+    /// The clock reading for the change that is being staged.
     private var clock: UInt64 = 0
+    /// The bytes of the files that the batch deletes, and of their tombstones.
+    private var deletedBytes: UInt64 = 0
     private var mustSync: Bool
     private var mustSyncEarlierWrites = false
     private(set) var failure: NeedleError?
@@ -302,7 +304,8 @@ struct CommitBatch: ~Copyable {
     mutating func appendDelete(
         _ key: NeedleKey, cookie: UInt32, of live: IndexEntry?
     ) throws(NeedleError) {
-        let now = nextTime(volume.environment.now())
+        clock = volume.environment.now()
+        let now = nextTime(clock)
         let offset = position
         let length = data.length(size: 0)
         try checkRoom(offset, length)
@@ -310,6 +313,7 @@ struct CommitBatch: ~Copyable {
             key: key, cookie: cookie, version: data.version, now: now, into: &buffer)
         count(key, live, offset, length, isDelete: true, now)
         guard let live else { return }
+        deletedBytes += data.length(size: live.size) + length
         let entry = IndexEntry(offset: live.offset, size: live.size, isDeleted: true)
         // A deleted file has fingerprint 0.
         set(key, Staged(entry: entry, cookie: cookie), replacing: live, 0, time: now)
@@ -510,7 +514,7 @@ struct CommitBatch: ~Copyable {
         let end = position
         let isDirty = !mustSync
         let (isDamageChanged, isDigestLost) = volume.state.withLock {
-            [staged, lastRecord, counts, tally, lost] state in
+            [staged, lastRecord, counts, tally, lost, deletedBytes, clock] state in
             staged.forEach { state.recent.set($0, $1.entry) }
             let isDamageChanged = state.updateDamage(after: staged, lost: lost)
             state.end = end
@@ -521,6 +525,10 @@ struct CommitBatch: ~Copyable {
             state.counts.damagedBytes = before.damagedBytes
             state.counts.wasRebuiltOverGap = before.wasRebuiltOverGap
             state.counts.gapEnd = before.gapEnd
+            if deletedBytes > 0 {
+                // An append time can lie in the future, so the log takes the clock's.
+                state.deleteLog.add(bytes: deletedBytes, at: clock / 1_000_000_000, size: end)
+            }
             state.isDirty = state.isDirty || isDirty
             // Do not overwrite a tally that was reset concurrently.
             guard state.tally?.countedThrough != nil else { return (isDamageChanged, false) }

@@ -78,6 +78,11 @@ package struct ClockTrust: Sendable, Equatable {
     /// The part of ``lag`` that does not come from references.
     package var doubt: Int64 { max(jump, proven.map(excess) ?? 0) }
 
+    /// Returns whether the clock has been set, or a jump has ended, since an `earlier` state.
+    package func hasShifted(since earlier: ClockTrust) -> Bool {
+        max(abs(reading.offset - earlier.reading.offset), abs(jump - earlier.jump)) > Self.tolerance
+    }
+
     private var isContradicted: Bool { (referenceOffset.map(excess) ?? 0) > 0 }
 
     private func excess(over offset: Int64) -> Int64 {
