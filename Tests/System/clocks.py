@@ -31,12 +31,20 @@ ROUNDS = 12
 class Lab(Cluster):
     """A cluster in which each process has a named clock."""
 
+    skipped = 0
+
     def program(self, identity):
-        return ["env", f"LD_PRELOAD={self.base.parent}/clock.so", f"CLOCK_SHIFT={self.base}/{self.clock}", self.weed]
+        return ["env", f"LD_PRELOAD={self.base.parent}/clock.so", f"CLOCK_SHIFT={self.base}/{self.clock}",
+                f"CLOCK_SKIP={self.base}/skipped", self.weed]
 
     def shift(self, clock, seconds):
         os.symlink(str(seconds), self.base / "next")
         os.replace(self.base / "next", self.base / clock)
+
+    def skip(self, seconds):
+        """Lets time pass for all processes, which unlike a shift is no jump of their clocks."""
+        self.skipped += seconds
+        self.shift("skipped", self.skipped)
 
     def begin(self):
         """Starts a master with the clock `master` and a volume server with the clock `volume`."""
@@ -218,8 +226,57 @@ def backup_stops(lab):
     check("backup to" not in lab.run("status", code=None, says="Last backup:     5 days ago"), "the schedule is not forgotten")
 
 
+def mass_delete(lab):
+    """With the default vacuum, a mass delete can be undone for a day, in spite of a move, restarts and an election."""
+    lab.clock = "all"
+    lab.start(3, masters=3)
+    files, scratch = Files(lab, random.Random(0)), Files(lab, random.Random(1))
+    undone, final, control = (lab.grow(name, "-count=1", "-replication=001")[0] for name in ("undone", "final", "control"))
+    files.fill(undone, 20)
+    contents = dict(files.contents)
+    files.fill(final, 20)
+    scratch.fill(control, 1)
+
+    def garbage(volume):
+        return next(row["garbageBytes"] for row in lab.listed() if row["volume"] == volume)
+
+    def await_round():
+        """Overwritten files do not wait, so their vacuum shows that a round has run."""
+        lab.await_status(0)
+        for _ in range(3):
+            scratch.change(scratch.live()[0], os.urandom(10_000))
+        lab.wait("the heartbeat", lambda: garbage(control))
+        for _ in range(6):
+            lab.skip(840)
+            time.sleep(3)
+            if not garbage(control):
+                return lab.wait("the end of the round", lambda: not lab.active_jobs())
+        raise Fault("the periodic vacuum does not run")
+
+    files.delete_some(1)
+    await_round()
+    check(garbage(undone) and garbage(final), "the first round has made the delete final")
+    lab.skip(20 * 3600)
+    for member in lab.members(final):
+        lab.await_status(0)
+        lab.run("volume move", f"-from={member.address}", final)
+    for node in [lab.leader(), *lab.servers]:
+        node.kill()
+        node.start()
+    await_round()
+    check(garbage(final), "the delete is final before its day is over")
+    lab.await_status(0)
+    lab.run("undelete", *contents)
+    files.contents.update(contents)
+    files.read_all()
+    lab.skip(4 * 3600)
+    await_round()
+    lab.wait("the vacuum", lambda: not garbage(undone) and not garbage(final))
+    files.read_all()
+
+
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
+    mass_delete, ahead_at_start, behind_during_uploads, behind_for_one_upload, master_ahead, rules_wait, lone_server, offline_compaction,
     backup_ahead, backup_stops, shard_timeouts, upload_outlasts_ttl)}
 
 

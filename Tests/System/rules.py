@@ -3,6 +3,7 @@
 
     drain      steps by age while a server is drained, and the leader is killed
     full_disk  a move to a disk that is full, and later has room
+    headroom   neither a vacuum nor a rule's move makes status warn of a disk
     unmounted  the target disk of a move is unmounted, during the move and before the next
     filling    the target disk of a running move is drained
     unplaced   no server fits the defaults of a collection
@@ -10,7 +11,7 @@
     backup     rules.json after rules, or all masters, were lost
     seaweedfs  SeaweedFS's S3 gateway and shell
 
-The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk` and `unmounted` need root.
+The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_disk`, `headroom` and `unmounted` need root.
 """
 
 import json
@@ -34,6 +35,8 @@ from shell import Tools
 from skips import skip
 
 MOVE = ("-moveAfter=1s", "-moveTo=hdd")
+# An encode could otherwise wait for a day after the deletes of `fill`.
+NO_DELAY = ("-vacuumDelaySeconds=0",)
 
 
 class Lab(Cluster):
@@ -86,7 +89,7 @@ def fill(lab, files, collection, volumes=1):
 
 
 def drain(lab, files):
-    lab.begin("ssd,hdd", "ssd,hdd", "ssd", "hdd", "hdd", masters=3)
+    lab.begin("ssd,hdd", "ssd,hdd", "ssd", "hdd", "hdd", masters=3, flags=NO_DELAY)
     lab.set("pics", "-replication=001", "-disk=ssd")
     fill(lab, files, "pics", volumes=4)
     leaving = lab.servers[0]
@@ -120,6 +123,26 @@ def full_disk(lab, files):
     lab.wait("the move", lambda: lab.disks("pics_*.dat") == ["hdd"])
     lab.settle(0)
     files.read_all()
+
+
+def headroom(lab, files):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        return skip("jobs on a nearly full disk", "it needs a mount namespace")
+    server, _ = lab.begin_with_mounted_hdd("-maintenanceMBps=1")
+    lab.set("pics", "-disk=ssd")
+    files.fill(lab.grow("pics", "-count=1")[0], 4, 1 << 20)
+    files.fill(vacuumed := lab.grow("other", "-count=1")[0], 12, 1 << 20)
+    files.change(files.live()[-1], None)
+    with open(ballast := server.directory / "hdd/ballast", "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (15 << 20))
+    vacuum = lab.spawn("volume", "vacuum", lab.master_flag, "-garbage=0", vacuumed)
+    while vacuum.poll() is None:
+        check("nearly full" not in lab.run("status", code=None), "status warns of a vacuum's copy")
+        time.sleep(0.5)
+    lab.finish(vacuum, says="vacuumed")
+    lab.set("pics", *MOVE)
+    lab.wait("the obstacle", lambda: "at which status warns" in lab.obstacle("pics"))
+    check(lab.disks("pics_*.dat") == ["ssd"], "the volume has left its SSD")
 
 
 def begin_slow_move(lab, files):
@@ -175,7 +198,7 @@ def unplaced(lab, files):
 
 def secure(lab, files):
     lab.secure()
-    lab.begin("ssd,hdd", "ssd", "hdd", "hdd")
+    lab.begin("ssd,hdd", "ssd", "hdd", "hdd", flags=NO_DELAY)
     lab.set("pics", "-replication=001", "-disk=ssd")
     fill(lab, files, "pics")
     lab.set("pics", *MOVE, "-encodeAfter=2s", "-shards=2+1", "-quota=100kB")
@@ -268,4 +291,4 @@ def seaweedfs(lab, files):
 
 
 if __name__ == "__main__":
-    run_scenarios("rules", __doc__, [drain, full_disk, unmounted, filling, unplaced, secure, backup, seaweedfs], Lab, Files)
+    run_scenarios("rules", __doc__, [drain, full_disk, headroom, unmounted, filling, unplaced, secure, backup, seaweedfs], Lab, Files)

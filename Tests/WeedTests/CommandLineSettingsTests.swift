@@ -20,9 +20,21 @@ struct CommandLineSettingsTests {
         #expect(master.defaultReplication == .single)
         #expect(master.garbageThreshold == 0.3)
         #expect(master.vacuumIntervalSeconds == 840)
+        #expect(master.vacuumDelaySeconds == 86_400)
         #expect(master.repairAfterSeconds == 900)
         #expect(!master.isHTTPDisabled)
         #expect(process.bind == "10.0.0.1")
+    }
+
+    @Test("a vacuum interval turns the delay off, unless that is set too")
+    func vacuumDelay() throws {
+        func delay(_ flags: String...) throws -> Int {
+            let words = ["master", "-mdir=/m", "-ip=10.0.0.1"] + flags
+            return try Line.read(MasterCommand.self, words).settings().1.vacuumDelaySeconds
+        }
+        #expect(try delay("-vacuumIntervalSeconds=840") == 0)
+        #expect(try delay("-vacuumIntervalSeconds=60", "-vacuumDelaySeconds=7") == 7)
+        #expect(throws: (any Error).self) { try delay("-vacuumDelaySeconds=2592001") }
     }
 
     @Test("the defaults of weed volume are those of SeaweedFS, but durable")

@@ -92,6 +92,7 @@ struct HeartbeatComposer {
                 guard let room = report.rooms.dropFirst(number).first else { return }
                 $0.fileSystem = room.fileSystem
                 $0.isOpen = room.isOpen
+                $0.totalBytes = room.totalBytes
                 $0.freeBytes = room.freeBytes
                 $0.usableBytes = room.usableBytes
                 $0.isNearlyFull = room.isNearlyFull

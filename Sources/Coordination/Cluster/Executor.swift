@@ -212,9 +212,12 @@ package struct Executor: Sendable {
 
     private func vacuumPeriodically() async throws(StepError) {
         let settings = try environment.withState { scheduler, _, _ in scheduler.settings }
-        guard let interval = settings.vacuumInterval else { return }
+        guard let interval = settings.vacuumInterval, var pause = settings.firstVacuum else {
+            return
+        }
         while true {
-            try await environment.sleep(interval)
+            try await environment.sleep(pause)
+            pause = interval
             var ids = [VolumeID]()
             var first = VolumeID?(0)
             while let from = first {

@@ -84,16 +84,20 @@ package struct ShardDirectory: Sendable {
 package struct ShardRoom: Sendable {
     /// The free bytes above the minimum free space.
     package var usableBytes: UInt64
+    /// The last part of ``usableBytes``, whose use makes status warn of the disk.
+    package var scarceBytes: UInt64
     /// The free bytes that shards may take if they replace others, even on a full disk.
     package var borrowableBytes: UInt64
     /// Why the directory takes no new data, or `nil` if it does.
     package var refusal: String?
 
     package init(
-        usableBytes: UInt64, borrowableBytes: UInt64 = 0, refusal: String? = nil,
+        usableBytes: UInt64, scarceBytes: UInt64 = 0, borrowableBytes: UInt64 = 0,
+        refusal: String? = nil,
         isDraining: Bool = false
     ) {
         self.usableBytes = usableBytes
+        self.scarceBytes = scarceBytes
         self.borrowableBytes = isDraining ? 0 : borrowableBytes
         self.refusal = refusal ?? (isDraining ? "is being drained" : nil)
     }

@@ -25,7 +25,8 @@ final class ShardIntake: Sendable {
 
     /// Claims room for a shard until ``release(_:)``.
     ///
-    /// The directory with the fewest shards of the encoding is chosen, and then the emptiest.
+    /// A directory of which status will not warn is preferred, then the one with the fewest shards
+    /// of the encoding, and then the emptiest.
     func claim(
         for upload: ShardUpload, _ format: ShardFormat, among directories: [ShardDirectory]
     ) throws(StepError) -> ShardCopy {
@@ -42,7 +43,8 @@ final class ShardIntake: Sendable {
             guard claims.count < Self.limit else {
                 throw StepError(.failed, "the server is receiving \(Self.limit) shards; try again")
             }
-            var choices: [(directory: ShardDirectory, shards: Int, free: UInt64)] = []
+            var choices: [(directory: ShardDirectory, crowding: Int, shards: Int, free: UInt64)] =
+                []
             var problems = rooms.isEmpty ? ["no directory of disk type \"\(upload.diskType)\""] : []
             for (directory, room) in rooms {
                 let own = claims.filter { $0.value.directory == directory.number }
@@ -56,10 +58,13 @@ final class ShardIntake: Sendable {
                 }
                 let stored = siblings.count { $0 == directory.number }
                 let incoming = own.values.count { $0.id.encoding == name.id.encoding }
-                choices.append((directory, stored + incoming, free))
+                let crowding = free - format.fileSize < room.scarceBytes ? 1 : 0
+                choices.append((directory, crowding, stored + incoming, free))
             }
-            let best = choices.min { ($0.shards, $1.free) < ($1.shards, $0.free) }
-            guard let (directory, _, free) = best else {
+            let best = choices.min {
+                ($0.crowding, $0.shards, $1.free) < ($1.crowding, $1.shards, $0.free)
+            }
+            guard let (directory, _, _, free) = best else {
                 throw StepError(
                     .failed, "no room for \(name.id): \(problems.joined(separator: "; "))")
             }

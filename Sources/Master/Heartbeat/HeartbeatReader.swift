@@ -50,7 +50,8 @@ struct HeartbeatReader {
             guard message.level >= .directories else { continue }
             var room = DirectoryRoom(
                 fileSystem: directory.fileSystem, freeBytes: directory.freeBytes,
-                usableBytes: directory.usableBytes, isOpen: directory.isOpen)
+                usableBytes: directory.usableBytes, isOpen: directory.isOpen,
+                totalBytes: directory.totalBytes)
             room.isNearlyFull = directory.isNearlyFull
             room.lendsReserve = directory.lendsReserve
             if directory.hasReplicaReserve {

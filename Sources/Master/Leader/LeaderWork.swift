@@ -168,7 +168,9 @@ extension MasterShared {
         _ environment: LeaderEnvironment, _ state: MasterState,
         _ configuration: MasterConfiguration
     ) {
-        leader?.scheduler = Scheduler(configuration.schedulerSettings)
+        var settings = configuration.schedulerSettings
+        settings.uptimeAtElection = .now - startedAt
+        leader?.scheduler = Scheduler(settings)
         leader?.environment = environment
         let marked = Set(topology.legacyMembership.members.keys).union(
             topology.legacyMembership.expected.keys)

@@ -44,6 +44,9 @@ public struct MasterConfiguration: Sendable {
     public var garbageThreshold = 0.3
     /// Seconds between garbage checks; 0 disables them.
     public var vacuumIntervalSeconds = 15 * 60
+    /// Seconds for which automatic jobs keep deleted files, so that a mistake can be undone.
+    package var vacuumDelaySeconds = MasterConfiguration.usualVacuumDelaySeconds
+    package static let usualVacuumDelaySeconds = 86_400
     /// Seconds that a volume may be under-replicated before it is repaired; 0 disables automatic
     /// repair.
     ///

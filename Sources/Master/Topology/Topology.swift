@@ -411,6 +411,12 @@ extension Topology: ClusterMap {
         servers[server].map { UsableSpace.mayAddSlots($0, diskType) } ?? false
     }
 
+    package func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool {
+        let layout = LayoutKey(info)
+        return failedGrowths.subjects(now: now).contains(layout)
+            && servers.values.contains { $0.lacksSlots(layout.diskType) }
+    }
+
     package func replicas(of id: VolumeID) -> [ObservedReplica] {
         guard let keys = replicaServers[id], !isEmptyBesideShards(id) else { return [] }
         var replicas: [ObservedReplica] = []

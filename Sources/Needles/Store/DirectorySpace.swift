@@ -101,12 +101,14 @@ struct DirectorySpace: Sendable {
         var reserve: VacuumReserve?
         /// Whether nothing but a lack of space can keep the directory from taking writes.
         var isSound = false
+        /// The space that running compactions have taken on the file system.
+        var borrowed: UInt64 = 0
 
         var report: SpaceReport {
             guard isSound else { return SpaceReport() }
             return SpaceReport(
                 total: status.all, free: status.free, usable: status.problem == nil ? usable : 0,
-                reserve: reserve)
+                reserve: reserve, borrowed: min(borrowed, status.used))
         }
 
         /// Returns the reading of a directory that could not be measured.
@@ -224,7 +226,7 @@ struct DirectorySpace: Sendable {
     /// Blocks, but touches no other directory.
     func measure(_ number: Int) {
         guard let members = fileSystems.first(where: { $0.contains(number) }) else { return }
-        let found = Result { () throws(DiskError) in try takeSample(number, of: members) }
+        let found = Result { () throws(DiskError) in try takeSample(number) }
         let isChanged = latest.state.withLock { state in
             switch found {
             case .success(let sample):
@@ -240,8 +242,9 @@ struct DirectorySpace: Sendable {
             }
             let samples = members.compactMap { state.samples[$0] }
             let reserve = VacuumReserve(sharedBy: samples.map(\.reserve))
+            let borrowed = samples.reduce(0) { $0 + $1.compacting }
             let vacuumBytes =
-                reserve.replica - min(reserve.replica, samples.reduce(0) { $0 + $1.compacting })
+                reserve.replica - min(reserve.replica, borrowed)
                 + reserve.shards + samples.reduce(0) { $0 + $1.deletes }
             var isChanged = false
             for other in members {
@@ -249,6 +252,7 @@ struct DirectorySpace: Sendable {
                 let reason = gates[other].reason
                 var (reading, flips) = updateGate(other, sample, vacuumBytes: vacuumBytes)
                 if configuration.directories[other].keepsRoomToVacuum { reading.reserve = reserve }
+                reading.borrowed = borrowed
                 flips =
                     flips
                     || reading.report.isNearlyFull != state.readings[other].report.isNearlyFull
@@ -267,17 +271,14 @@ struct DirectorySpace: Sendable {
         if isChanged { table.changed() }
     }
 
-    private func takeSample(_ number: Int, of members: [Int]) throws(DiskError) -> Sample {
+    private func takeSample(_ number: Int) throws(DiskError) -> Sample {
         let directory = configuration.directories[number]
         let disk = workers[number].disk
         var sample = Sample()
-        var needs = DirectoryUsage.Totals()
-        if members.contains(where: { configuration.directories[$0].keepsRoomToVacuum }) {
-            needs = usage.totals()[number]
-            for volume in table.volumes(needs.compacting, in: number)
-            where disk.exists(volume.paths.compaction) {
-                sample.compacting += volume.compactedBytes
-            }
+        let needs = usage.totals()[number]
+        for volume in table.volumes(needs.compacting, in: number)
+        where disk.exists(volume.paths.compaction) {
+            sample.compacting += volume.compactedBytes
         }
         let space = try disk.space(at: directory.path)
         sample.total = space.total

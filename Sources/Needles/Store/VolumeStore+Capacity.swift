@@ -125,7 +125,7 @@ extension VolumeStore {
 
     /// Chooses a directory of `diskType` with room for a new volume of `bytes`.
     ///
-    /// It prefers disks that are neither nearly full nor slow, and then the fewest growing volumes
+    /// It prefers disks that are neither crowded nor slow, and then the fewest growing volumes
     /// per usable byte.
     func chooseDirectory(_ diskType: String, _ bytes: UInt64, needsSlot: Bool = true)
         throws(NeedleError) -> Int
@@ -139,7 +139,8 @@ extension VolumeStore {
             guard directory.diskType == wanted else { continue }
             let isSlow = workers[number].monitor?.isSlow == true
             let load = (
-                (capacity.reading.report.isNearlyFull ? 2 : 0) + (isSlow ? 1 : 0), capacity.load.0,
+                2 * capacity.reading.report.crowding(withReplicaOf: bytes) + (isSlow ? 1 : 0),
+                capacity.load.0,
                 capacity.load.1, capacity.load.2
             )
             if let problem = obstacle(in: number, capacity, bytes: bytes, needsSlot: needsSlot) {

@@ -215,6 +215,9 @@ extension FlagReader {
         return read(entry) ?? value
     }
 
+    /// Returns whether a flag that has been read was set, even if only to its default.
+    package func isSet(_ name: String) -> Bool { entry(name)?.given != nil }
+
     /// Reads an optional flag.
     public func optional<Value: FlagValue>(
         _ name: String, or alias: String? = nil, as type: Value.Type = Value.self, _ help: String

@@ -81,7 +81,7 @@ public struct HealthIssue: Sendable, Hashable {
     /// The maximum number of reasons shown per issue.
     static let reasonLimit = 20
     /// The used fraction at which a disk counts as nearly full.
-    public static let fullShare = 0.9
+    public static let fullShare: Double = SpaceReport.warningShare
 
     /// The issue rendered as a card.
     var html: HTML {

@@ -206,8 +206,10 @@ extension VolumeService {
             {
                 let sum = space[types[number]] ?? DiskSpace()
                 let status = statuses[number]
+                // Status must not warn of the copy that a vacuum writes to free space.
+                let free = status.free &+ store.space(inDirectory: number).borrowed
                 space[types[number]] = DiskSpace(
-                    total: sum.total &+ status.all, free: sum.free &+ status.free)
+                    total: sum.total &+ status.all, free: sum.free &+ free)
             }
         }
         return space

@@ -23,12 +23,15 @@ struct ReportedVolumes {
     /// When each entry becomes outdated without an announcement; 0 stands for the next update.
     private var deadlines = Deadlines()
     private var updatedAt = TrustedTime(seconds: 0)
+    /// The state of the clock at the last update, by which deletes are dated.
+    private var trust: ClockTrust
 
     init(store: VolumeStore, host: ReplicaHost, hintLog: HintLog) {
         self.store = store
         self.host = host
         self.hintLog = hintLog
         feed = store.makeChangeFeed()
+        trust = store.clock.state
     }
 
     /// Brings the entries up to date, and returns how many volumes it had to look at.
@@ -37,8 +40,11 @@ struct ReportedVolumes {
     @discardableResult
     mutating func update(now: TrustedTime) -> Int {
         var ids = feed.take().union(deadlines.due(at: now.seconds)).union(hintLog.volumesWithHints)
+        let earlier = exchange(&trust, with: store.clock.state)
         // A clock that is set back undoes the deadlines that have passed, and a step moves them.
-        if now.seconds < updatedAt.seconds || now.corrections != updatedAt.corrections {
+        if now.seconds < updatedAt.seconds || now.corrections != updatedAt.corrections
+            || trust.hasShifted(since: earlier)
+        {
             ids.formUnion(store.volumes.map(\.id))
         }
         updatedAt = now
@@ -62,7 +68,8 @@ struct ReportedVolumes {
             if info.expiry?.isOver(now) == true {
                 absences[id] = .expired
                 expired[id] = volume.directory
-            } else if let status = host.status(of: volume) {
+            } else if var status = host.status(of: volume) {
+                status.history.deletes = volume.recentDeletes(by: trust)
                 return list(volume, info, status)
             } else {
                 // The volume has just been closed, and the next update finds the reason.

@@ -128,7 +128,8 @@ struct ServerShardEnvironment: ShardEnvironment {
         let store = directories.store
         let space = directories.store.space(inDirectory: directory)
         return ShardRoom(
-            usableBytes: space.usable, borrowableBytes: maintenanceRefusal == nil ? space.free : 0,
+            usableBytes: space.usable, scarceBytes: space.usable - space.headroom,
+            borrowableBytes: maintenanceRefusal == nil ? space.free : 0,
             refusal: maintenanceRefusal ?? directories.all[directory].stall
                 ?? store.directoryStatuses[directory].problem,
             isDraining: store.closedDirectories.contains(store.directoryIDs[directory]))

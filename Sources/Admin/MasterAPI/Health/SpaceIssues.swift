@@ -70,7 +70,7 @@ struct SpaceIssues {
             .note,
             "\(Advice.count(blocked.count, "volume", "is", "are")) due for a blocked step of a rule",
             reasons: blocked.map { "volume \($0.volume): \($0.reason)" }.limited,
-            remedy: "Remove the obstacle, or change the rule; see "
+            remedy: "Unless it ends by itself, remove the obstacle, or change the rule; see "
                 + advice.command("collection rules"))
     }
 }

@@ -75,7 +75,9 @@ struct LocalHealthIssues {
                 reasons: [
                     "\(Quantity.size(row.status.free)) of \(Quantity.size(row.status.all)) free; "
                         + "\(Quantity.size(row.garbage)) is garbage"
-                ], remedy: "Delete unneeded files and run a vacuum. " + more)
+                ],
+                remedy: "Delete unneeded files and run a vacuum, which makes all deletes final. "
+                    + more)
         }
     }
 

@@ -92,6 +92,8 @@ struct DirectoryTableRow {
     var usedSlots = 0
     /// The number of bytes that compacting the directory's volumes would free.
     var garbage: UInt64 = 0
+    /// The bytes that running compactions will give back.
+    var borrowed: UInt64 = 0
 
     static func rows(_ service: VolumeService, _ volumes: [VolumeInfo]) -> [DirectoryTableRow] {
         let places = service.configuration.store.directories
@@ -109,12 +111,16 @@ struct DirectoryTableRow {
         for (number, usage) in slots.update(to: service.shards.report()) {
             rows[number].usedSlots += usage.slots
         }
+        for number in rows.indices {
+            rows[number].borrowed = service.store.space(inDirectory: number).borrowed
+        }
         return rows
     }
 
-    /// The used fraction of the disk, from 0 to 1.
+    /// The used fraction of the disk, from 0 to 1, without what is only borrowed.
     var share: Double {
-        status.all > 0 ? Double(min(status.used, status.all)) / Double(status.all) : 0
+        let used = status.used - min(status.used, borrowed)
+        return status.all > 0 ? Double(min(used, status.all)) / Double(status.all) : 0
     }
 }
 

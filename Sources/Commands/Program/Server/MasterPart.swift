@@ -201,6 +201,7 @@ extension MasterConfiguration {
         defaultReplication = settings.defaultReplication
         garbageThreshold = settings.garbageThreshold
         vacuumIntervalSeconds = settings.vacuumIntervalSeconds
+        vacuumDelaySeconds = settings.vacuumDelaySeconds
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds
         auditIntervalSeconds = settings.auditIntervalSeconds

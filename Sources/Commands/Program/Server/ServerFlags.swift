@@ -1,4 +1,5 @@
 import Flags
+import Master
 import Volume
 
 /// Flags of every server.
@@ -124,6 +125,7 @@ struct MasterFlags {
     let createsCluster: Bool
     let raft: RaftFlags
     let vacuumIntervalSeconds: Int
+    let vacuumDelaySeconds: Int
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
     let auditIntervalSeconds: Int
@@ -177,6 +179,17 @@ struct MasterFlags {
         vacuumIntervalSeconds = flags.value(
             prefix + "vacuumIntervalSeconds", default: 840,
             "Interval in seconds between vacuum checks; 0 disables them.")
+        let delay: Int? = flags.optional(
+            prefix + "vacuumDelaySeconds",
+            """
+            Seconds for which automatic vacuums, encodes and tiering wait after a mass delete, so \
+            that it can be undone. Default: \(MasterConfiguration.usualVacuumDelaySeconds), or 0 \
+            if the vacuum interval is set.
+            """)
+        // An operator who has chosen an interval expects the space back within it.
+        let hasInterval = flags.isSet(prefix + "vacuumIntervalSeconds")
+        vacuumDelaySeconds =
+            delay ?? (hasInterval ? 0 : MasterConfiguration.usualVacuumDelaySeconds)
         repairAfterSeconds = flags.value(
             prefix + "repairAfterSeconds", default: 900,
             """

@@ -67,6 +67,8 @@ struct MasterSettings: Sendable {
     var garbageThreshold: Double
     /// The interval between vacuum checks; 0 disables them.
     var vacuumIntervalSeconds: Int
+    /// How long automatic jobs keep deleted files.
+    var vacuumDelaySeconds: Int
     /// How long a replica may be missing before it is replaced; 0 disables repair.
     var repairAfterSeconds: Int
     /// The interval between balance checks; 0 disables them.
@@ -122,6 +124,9 @@ struct MasterSettings: Sendable {
         }
         vacuumIntervalSeconds = try Checked.seconds(
             flags.vacuumIntervalSeconds, "\(prefix)vacuumIntervalSeconds", 0...31_536_000)
+        vacuumDelaySeconds = try Checked.seconds(
+            flags.vacuumDelaySeconds, "\(prefix)vacuumDelaySeconds",
+            0...Int(DeleteLog.reportedSeconds))
         repairAfterSeconds = flags.repairAfterSeconds
         if repairAfterSeconds != 0 {
             _ = try Checked.seconds(

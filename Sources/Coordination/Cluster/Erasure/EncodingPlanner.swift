@@ -86,8 +86,19 @@ struct EncodingPlanner<Map: ClusterMap> {
         try planner.requireErasureCoding()
         let members = try sources()
         let rewrites = RewritePlanner(planner: planner, set: set, isTemporary: true)
-        let (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
-        let setting = ThinReplicaPlanner(planner: planner, set: set).setting(for: layout.placement)
+        var (site, layout) = try findRoom(for: ratio, domain, from: members, rewrites)
+        // The setting is chosen again after the encode, and then protection comes before headroom.
+        let thinReplicas = ThinReplicaPlanner(planner: planner.keeping(.nowhere), set: set)
+        let thinClaims = try ThinRoom(planner: planner, set: set).claims(
+            for: thinReplicas.setting(for: layout.placement),
+            beside: shardPlanner.claims(layout.targets, ratio, bytes: members[0].liveSize))
+        if !thinClaims.isEmpty {
+            (site, layout) = try EncodingPlanner(
+                planner: planner.settingAside(thinClaims), set: set
+            )
+            .findRoom(for: ratio, domain, from: members, rewrites)
+        }
+        let setting = thinReplicas.setting(for: layout.placement)
         let diskBytes = (set.diskSize, Footprint(set).encoded(ratio, copies: setting.copies))
         let forecast = EncodingForecast(
             before: set.protection, placement: layout.placement, setting: setting)
@@ -112,10 +123,20 @@ struct EncodingPlanner<Map: ClusterMap> {
         job.ratio = ratio
         job.shards = layout.targets.map(\.location)
         job.claims = [site.claim] + shardPlanner.claims(layout.targets, ratio, bytes: job.bytes)
+        job.claims += thinClaims
         job.replication = setting
         job.diskBytes = diskBytes
         job.remark = forecast.warning ?? ""
         return job
+    }
+
+    /// Plans a new encoding that must not wait, and so uses the disks' headroom as a last resort.
+    private func encodeSparingly(_ ratio: ShardRatio, _ domain: FailureDomain?) throws(Obstacle)
+        -> Job
+    {
+        let sparing = EncodingPlanner(planner: planner.keeping(.whereLeft), set: set)
+        if let job = try? sparing.encodeAnew(ratio, domain) { return job }
+        return try encodeAnew(ratio, domain)
     }
 
     /// Returns the first site for the full replica that also leaves room for the shards.
@@ -168,7 +189,7 @@ struct EncodingPlanner<Map: ClusterMap> {
             return try DecodingPlanner(planner: planner, set: set).decode(force: false)
         }
         guard let ratio = base.encoding.ratio, !set.isTiered else { return nil }
-        return try encodeAnew(ratio, nil)
+        return try encodeSparingly(ratio, nil)
     }
 
     // MARK: Repairing
@@ -233,7 +254,7 @@ struct EncodingPlanner<Map: ClusterMap> {
     /// Plans the next part of a running job, or returns `nil` if the goal is reached.
     func continuation(_ goal: Goal) throws(Obstacle) -> Job? {
         switch goal {
-        case .encoding(let ratio, let domain): return try encodeAnew(ratio, domain)
+        case .encoding(let ratio, let domain): return try encodeSparingly(ratio, domain)
         case .decoding: return try DecodingPlanner(planner: planner, set: set).decode(force: false)
         case .vacuum: return try rewrite()
         case .diskType(let type):

@@ -76,6 +76,15 @@ struct LifeCycle<Map: ClusterMap> {
         planner.scheduler.arrivals[self.set.id]?.isHeld(at: planner.conditions.now) ?? false
     }
 
+    /// Whether the step belongs to a mirror's or a restore's copy, which counts on its room.
+    private var completesCopy: Bool { planner.scheduler.arrivals[self.set.id] != nil }
+
+    /// Returns the planner for a step, which leaves the disks their headroom if the step can wait.
+    private func stepPlanner(for step: DueStep) -> Planner<Map> {
+        guard !completesCopy, !isHalfMoved else { return planner }
+        return planner.keeping(step.kind == .migrate ? .everywhere : .whereLeft)
+    }
+
     /// An operator's decode ends what the volume has inherited from the source of its copy.
     private var inheritedStep: InheritedStep? {
         guard let base = planner.scheduler.arrivals.sourceBases[self.set.id], self.set.hasFiles,
@@ -173,19 +182,28 @@ struct LifeCycle<Map: ClusterMap> {
             }
         }
         do throws(Obstacle) {
-            let job = try planner.plan(.encode(nil, force: false), for: set.id)
+            let job = try stepPlanner(for: step).plan(.encode(nil, force: false), for: set.id)
             return isWorthwhile(job) ? job : nil
         } catch {
             // Status lists obstacles only for rules. A job that fails shows this one to the
             // operator, and backs off.
             guard error.kind == .refused else { return nil }
+            // That job would use the headroom, so an encode that lacks nothing else just waits.
+            guard (try? planner.plan(.encode(nil, force: false), for: set.id)) == nil else {
+                return nil
+            }
             return Job(.encode, set, [.plan(.encoding(planner.usualRatio(of: set)))])
         }
     }
 
-    /// Returns why a step yields to the repairs of other volumes, if it does.
+    /// Returns why a step waits after a mass delete, or for the repairs of other volumes.
     private func reasonToYield(of step: DueStep) -> String? {
-        step.kind == .encode && !planner.scheduler.shardRepairs.isEmpty
+        // A move takes the deleted files along, and the source of a copy keeps its own.
+        if step.kind != .migrate, !completesCopy, UndoWindow(set, planner).hasMassDelete {
+            return "many of its files were deleted lately: it goes on by itself once they are "
+                + "older than -vacuumDelaySeconds, so that they can be undeleted until then"
+        }
+        return step.kind == .encode && !planner.scheduler.shardRepairs.isEmpty
             ? "the shards of other volumes are repaired first" : nil
     }
 
@@ -216,6 +234,7 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Plans a step, and returns `nil` for an encode that is not worthwhile.
     private func plan(_ step: DueStep) throws(Obstacle) -> Job? {
+        let planner = stepPlanner(for: step)
         if step == .tier { return try planner.plan(.tier, for: set.id) }
         if case .move(let type) = step {
             return try planner.waitingForRoom { planner throws(Obstacle) in

@@ -31,6 +31,8 @@ package protocol ClusterMap {
     func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64?
     /// Returns whether a server seems to run without `-max`, and so adds slots as it needs them.
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool
+    /// Returns whether uploads have lately needed another volume like this, and found no slot.
+    func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool
 
     /// Returns the open replicas of a volume, sorted by address.
     func replicas(of id: VolumeID) -> [ObservedReplica]

@@ -19,7 +19,7 @@ struct DiskFill {
         -> [DiskFill]
     {
         let disks = map.disks(of: server.key, diskType: diskType).filter { disk in
-            (disk.space.isOpen || disk.space.lendsReserve)
+            (disk.space.isOpen || disk.space.lendsReserve || disk.space.totalBytes > 0)
                 && disk.directory.map { !map.isDrained($0, of: server) } == true
         }
         return Dictionary(grouping: disks, by: \.space.fileSystem).sorted { $0.key < $1.key }.map {
@@ -35,6 +35,17 @@ struct DiskFill {
     static func isFilling(under replica: ObservedReplica, _ map: some ClusterMap) -> Bool {
         all(on: replica.server, diskType: replica.diskType, map).contains {
             $0.isFilling && $0.directories.contains(replica.directory)
+        }
+    }
+
+    /// Returns whether a directory in service is on a disk that is filling or nearly full.
+    static func isShort(
+        _ directory: DirectoryID, on server: ConnectedServer, diskType: String,
+        _ map: some ClusterMap
+    ) -> Bool {
+        all(on: server, diskType: diskType, map).contains {
+            $0.directories.contains(directory)
+                && ($0.isFilling || server.nearlyFull.contains(directory))
         }
     }
 

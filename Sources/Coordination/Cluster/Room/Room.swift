@@ -23,11 +23,17 @@ package struct DiskRoom: Sendable, Hashable {
 
 /// What a server can still store on one type of disk; every planner asks this type.
 struct Room {
+    /// A job that keeps headroom also leaves a disk's size divided by this number, because sizes
+    /// are estimates and uploads go on meanwhile.
+    private static let marginDivisor: UInt64 = 100
+
     let server: ConnectedServer
     private let diskType: String
     private(set) var disks: [DiskRoom]
-    /// The most that ``keepReserve(for:volumeSize:)`` has deducted from a disk.
-    private var addedReserve: UInt64 = 0
+    /// The most that ``keepReserve(for:isThin:volumeSize:)`` has deducted from a disk.
+    private(set) var addedReserve: UInt64 = 0
+    /// Whether the level at which status warns, and not `-minFreeSpace`, limits some disk.
+    private var endsAtWarning = false
 
     /// Creates the room that a server has reported, without the claims of jobs.
     init(of server: ConnectedServer, diskType: String, _ map: some ClusterMap) {
@@ -44,20 +50,46 @@ struct Room {
 
     init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
         self.init(of: server, diskType: set.diskType, planner.map)
+        keep(planner.terms.headroom)
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
         where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
-            if planner.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
+            if planner.terms.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
+        }
+        for claim in planner.terms.setAside where claim.server == server.key { take(claim) }
+    }
+
+    /// Leaves only the space whose use makes status warn neither of a disk, nor of all together.
+    private mutating func keep(_ headroom: RoomTerms.Headroom) {
+        guard headroom != .nowhere else { return }
+        func limit(total: UInt64, free: UInt64) -> UInt64 {
+            let bytes = SpaceReport.bytesUntilWarning(total: total, free: free)
+            return bytes == 0 && headroom == .whereLeft ? .max : bytes
+        }
+        let measured = disks.indices.filter { disks[$0].space.totalBytes > 0 }
+        let spaces = Dictionary(measured.map { (disks[$0].space.fileSystem, disks[$0].space) }) {
+            $1
+        }.values
+        let together = limit(
+            total: spaces.reduce(0) { $0 + $1.totalBytes },
+            free: spaces.reduce(0) { $0 + $1.freeBytes })
+        for index in measured {
+            let space = disks[index].space
+            let bytes = min(together, limit(total: space.totalBytes, free: space.freeBytes))
+            if bytes < space.usableBytes { endsAtWarning = true }
+            let usable = min(bytes, space.usableBytes)
+            disks[index].space.usableBytes =
+                usable - min(usable, space.totalBytes / Self.marginDivisor)
         }
     }
 
     /// Deducts what each disk would add to its reserve for vacuums if it got a replica of `set`.
     ///
     /// `volumeSize` is the size at which volumes are full on the server's disks.
-    fileprivate mutating func keepReserve(for set: ReplicaSet, volumeSize: UInt64?) {
+    fileprivate mutating func keepReserve(for set: ReplicaSet, isThin: Bool, volumeSize: UInt64?) {
         let (replica, deletes) = Footprint(set).reserve
         let needed = VacuumReserve(
-            compaction: set.isThin ? 0 : replica, decoding: set.isThin ? replica : 0, shards: 0,
+            compaction: isThin ? 0 : replica, decoding: isThin ? replica : 0, shards: 0,
             volumeSize: volumeSize ?? replica)
         for index in disks.indices {
             guard let kept = disks[index].space.reserve?.replica else { continue }
@@ -69,7 +101,7 @@ struct Room {
 
     /// Deducts a claim; one without a directory goes where there is most room.
     mutating func take(_ claim: RoomClaim) {
-        let takesSlot = claim.reservedFor != nil
+        let takesSlot = claim.takesSlot
         let target = claim.directory.flatMap(disk) ?? roomiest(needsSlot: takesSlot)
         for index in disks.indices
         where disks[index].space.fileSystem == target?.space.fileSystem {
@@ -155,8 +187,9 @@ struct Room {
                 "every \(DiskTypeName.shown(diskType)) directory of \(server.url) has too little "
                 + "free space, has failed or is being drained: see weed status"
         }
+        let limit = endsAtWarning ? "the free space at which status warns" : "its -minFreeSpace"
         return "\(server.url) has too little free space: \(Quantity.size(bytes)) needed, "
-            + "\(Quantity.size(found)) found above its -minFreeSpace"
+            + "\(Quantity.size(found)) found above \(limit)"
             + (addedReserve > bytes / 10 ? " and the room to vacuum the volume" : "")
     }
 }
@@ -169,17 +202,13 @@ extension ConnectedServer {
 
 extension Planner {
     /// Returns the room for a new replica; only a repair may take what a vacuum would need.
-    func room(on server: ConnectedServer, for set: ReplicaSet) -> Room {
+    func room(on server: ConnectedServer, for set: ReplicaSet, asThin: Bool = false) -> Room {
         var room = Room(of: server, for: set, self)
-        guard set.isWhole else { return room }
+        guard set.isWhole || terms.headroom != .nowhere else { return room }
         room.keepReserve(
-            for: set, volumeSize: map.preferredVolumeSize(on: server.key, diskType: set.diskType))
+            for: set, isThin: asThin || set.isThin,
+            volumeSize: map.preferredVolumeSize(on: server.key, diskType: set.diskType))
         return room
-    }
-
-    /// A planner that counts on the room which other jobs may leave when they have ended.
-    var afterOtherJobs: Planner {
-        Planner(map: map, conditions: conditions, scheduler: scheduler, awaitsOtherJobs: true)
     }
 
     /// Plans a job, and has it wait instead of refusing it if only other jobs stand in its way.

@@ -8,8 +8,10 @@ struct RoomClaim: Sendable {
     /// The directory, or `nil` if the server chooses it.
     let directory: DirectoryID?
     let bytes: UInt64
-    /// The volume for whose next jobs the space and a slot are kept, and which may therefore use them.
+    /// The volume for whose next jobs the space is kept, and which may therefore use them.
     private(set) var reservedFor: VolumeID?
+    /// Whether a slot is kept too.
+    private(set) var takesSlot = false
 
     init(
         _ bytes: UInt64, on server: ServerKey, in directory: DirectoryID? = nil, for set: ReplicaSet
@@ -24,10 +26,11 @@ struct RoomClaim: Sendable {
         self.bytes = bytes
     }
 
-    /// Returns the claim as a reservation for a volume that moves in several jobs.
-    func reserving(for volume: VolumeID) -> RoomClaim {
+    /// Returns the claim as a reservation for a volume that needs it in a later job or part.
+    func reserving(for volume: VolumeID, withSlot: Bool = true) -> RoomClaim {
         var claim = self
         claim.reservedFor = volume
+        claim.takesSlot = withSlot
         return claim
     }
 }

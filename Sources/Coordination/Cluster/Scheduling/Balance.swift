@@ -164,7 +164,7 @@ package struct Balance: Sendable {
             !scheduler.running.values.contains(where: { $0.kind == .balance && $0.shards.isEmpty })
         else { return nil }
         for type in diskTypes {
-            switch findMove(of: type, planner) {
+            switch findMove(of: type, planner.keeping(.everywhere)) {
             case .move(let job): return job
             case .interrupted:
                 retry(at: now + .milliseconds(5))

@@ -84,6 +84,9 @@ struct DrainPreview<Base: ClusterMap>: ClusterMap {
     func preferredVolumeSize(on server: ServerKey, diskType: String) -> UInt64? {
         base.preferredVolumeSize(on: server, diskType: diskType)
     }
+    func lacksSlots(forVolumesLike info: VolumeInfo) -> Bool {
+        base.lacksSlots(forVolumesLike: info)
+    }
     func mayAddSlots(on server: ServerKey, diskType: String) -> Bool {
         base.mayAddSlots(on: server, diskType: diskType)
     }

@@ -9,14 +9,13 @@ final class Planner<Map: ClusterMap> {
     let map: Map
     let conditions: Conditions
     let scheduler: Scheduler
-    /// Whether the planner is ``afterOtherJobs``.
-    let awaitsOtherJobs: Bool
+    let terms: RoomTerms
 
-    init(map: Map, conditions: Conditions, scheduler: Scheduler, awaitsOtherJobs: Bool = false) {
+    init(map: Map, conditions: Conditions, scheduler: Scheduler, terms: RoomTerms = RoomTerms()) {
         self.map = map
         self.conditions = conditions
         self.scheduler = scheduler
-        self.awaitsOtherJobs = awaitsOtherJobs
+        self.terms = terms
     }
 
     var targets: Targets<Map> { Targets(planner: self) }

@@ -100,7 +100,7 @@ struct RequestPlanner<Map: ClusterMap> {
             idle.remark = "it is already on \(DiskTypeName.shown(type))"
             return try migration.requestedMove() ?? idle
         case .vacuum(let threshold, let isAutomatic):
-            let policy = VacuumPolicy(map: map, conditions: planner.conditions, usual: threshold)
+            let policy = VacuumPolicy(planner: planner, usual: threshold)
             return try vacuum(set, isAutomatic ? policy.threshold(for: set) : threshold)
         case .audit: return Job(.audit, set, [.audit], load: .differences)
         case .encode(let ratio, _, let domain): return try encodings.encode(ratio, domain: domain)

@@ -76,13 +76,18 @@ struct Targets<Map: ClusterMap> {
 
     /// Returns a sort key for servers that are equally well placed for a new replica; lower is better.
     func rank(of server: ConnectedServer, for set: ReplicaSet, beside staying: [ObservedReplica])
-        -> (Int, Int, Int, Int, Double)
+        -> (Int, Int, Int, Int, Int, Double)
     {
-        let fill = fill(server.key, set.diskType, adding: set.copySize(isThin: set.isThin))
+        let bytes = set.copySize(isThin: set.isThin)
+        let fill = fill(server.key, set.diskType, adding: bytes)
+        let room = planner.keeping(.everywhere).room(on: server, for: set)
+        let lacksHeadroom =
+            room.disks.contains { $0.space.totalBytes > 0 }
+            && room.shortage(of: bytes, needsSlot: false) != nil
         return (
             // A server that lost a disk looks empty, but may refuse every copy.
             planner.scheduler.notes[set.id]?.failedTargets.firstIndex(of: server.key) ?? -1,
-            staying.count(onHostOf: server),
+            staying.count(onHostOf: server), lacksHeadroom ? 1 : 0,
             // A copy waits for a busy server rather than filling an idle one.
             fill > DiskFill.high ? 1 : 0,
             planner.scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1, fill
@@ -169,7 +174,8 @@ struct Targets<Map: ClusterMap> {
             return "\(url) has no room for another \(DiskTypeName.shown(type)) volume"
                 + (shortage.map { " (\($0))" } ?? "")
         }
-        return planner.room(on: server, for: set).shortage(of: bytes, needsSlot: !isThin)
+        return planner.room(on: server, for: set, asThin: asThin).shortage(
+            of: bytes, needsSlot: !isThin)
     }
 
     /// Returns the running jobs that are copying a volume to the server.

@@ -9,15 +9,24 @@ struct VacuumPolicy<Map: ClusterMap> {
     /// vain.
     private static var lateThreshold: Double { 0.8 }
 
-    let map: Map
-    let conditions: Conditions
+    let planner: Planner<Map>
     /// The operator's threshold; 1 and above turn the periodic vacuum off.
     let usual: Double
+
+    private var map: Map { planner.map }
+    private var conditions: Conditions { planner.conditions }
 
     /// The threshold on a filling disk, where garbage would soon keep uploads out.
     private var lowest: Double { usual < 1 ? usual / 3 : usual }
 
+    /// Returns the share of garbage, recent deletes included, above which a volume is vacuumed.
     func threshold(for set: ReplicaSet) -> Double {
+        let window = UndoWindow(set, planner)
+        return window.hasMassDelete
+            ? .infinity : thresholdOfOldGarbage(in: set) + window.recentShare
+    }
+
+    private func thresholdOfOldGarbage(in set: ReplicaSet) -> Double {
         if set.members.contains(where: { DiskFill.isFilling(under: $0, map) }) { return lowest }
         return expiresSoon(set) ? max(usual, Self.lateThreshold) : usual
     }
@@ -54,7 +63,7 @@ extension Scheduler {
     {
         guard conditions.periodicVacuum != .off else { return ([], nil) }
         let policy = VacuumPolicy(
-            map: map, conditions: conditions, usual: settings.garbageThreshold)
+            planner: planner(map, conditions), usual: settings.garbageThreshold)
         let rows = map.catalog.rows(from: first, limit: Scheduler.pageLimit)
         let ids = rows.map(\.id).filter { id in
             (notes[id]?.backOffs[.vacuum]?.retryAt ?? .zero) <= conditions.now && policy.isDue(id)

@@ -10,6 +10,10 @@ package struct SchedulerSettings: Sendable {
     package var balanceInterval: Duration?
     /// How often volumes are vacuumed; `nil` vacuums only on request.
     package var vacuumInterval: Duration?
+    /// How long automatic jobs keep deleted files (see `UndoWindow`); `nil` keeps none.
+    package var vacuumDelay: Duration?
+    /// How long the master had been running when it became the leader.
+    package var uptimeAtElection = Duration.zero
     /// How often the members of each volume are compared; `nil` disables audits.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
@@ -25,6 +29,16 @@ package struct SchedulerSettings: Sendable {
         self.repairDelay = repairDelay
         self.balanceInterval = balanceInterval
         self.vacuumInterval = vacuumInterval
+    }
+
+    /// The time from the election to the first periodic vacuum.
+    ///
+    /// The time as a follower counts, or frequent elections would leave no round at all. Without a
+    /// delay, the interval is an operator's only time to undelete, so it is never shortened.
+    var firstVacuum: Duration? {
+        guard let vacuumInterval, vacuumDelay != nil else { return vacuumInterval }
+        let timeToReconnect = Duration.seconds(60)
+        return min(vacuumInterval, max(vacuumInterval - uptimeAtElection, timeToReconnect))
     }
 }
 

@@ -22,6 +22,7 @@ extension ReplicaStatus {
         standby = message.standby
         hasUsedEpochs = message.hasUsedEpochs_p
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
+        history.deletes = DeleteLog(numbers: message.deletes)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
         if !message.base.isEmpty {
             base = Encoding(bytes: message.base)
@@ -58,6 +59,7 @@ extension ReplicaStatus {
             $0.movedFrom = movedFrom
             $0.firstWrite = history.firstWrite
             $0.formerSize = history.formerSize
+            $0.deletes = history.deletes.numbers
             if let base {
                 $0.base = base.bytes
                 $0.localSize = localSize

@@ -8,6 +8,8 @@ package struct DirectoryRoom: Sendable, Hashable {
 
     /// A number that is equal for the directories of a server that share their space.
     package let fileSystem: UInt32
+    /// The size of the file system; 0 if the server does not report it.
+    package let totalBytes: UInt64
     /// The free bytes, all of which a compaction may borrow.
     package var freeBytes: UInt64
     /// The free bytes above `-minFreeSpace`.
@@ -25,15 +27,20 @@ package struct DirectoryRoom: Sendable, Hashable {
 
     package init(fileSystem: UInt32, freeBytes: UInt64, _ space: SpaceReport, isOpen: Bool) {
         self.init(
-            fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen)
+            fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen,
+            totalBytes: space.total)
         isNearlyFull = space.isNearlyFull
         lendsReserve = space.free > 0
         reserve = space.reserve
     }
 
-    package init(fileSystem: UInt32, freeBytes: UInt64, usableBytes: UInt64, isOpen: Bool) {
+    package init(
+        fileSystem: UInt32, freeBytes: UInt64, usableBytes: UInt64, isOpen: Bool,
+        totalBytes: UInt64 = 0
+    ) {
         self.fileSystem = fileSystem
         self.isOpen = isOpen
+        self.totalBytes = min(totalBytes, Self.limit)
         self.freeBytes = min(freeBytes, Self.limit)
         self.usableBytes = min(usableBytes, Self.limit)
     }

@@ -310,6 +310,7 @@ public struct MasterPb_DiskTag: WireMessage {
     public mutating func clearReplicaReserve() { _replicaReserve = nil }
     private var _replicaReserve: UInt64?
     public var shardReserve: UInt64 = 0
+    public var totalBytes: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -326,6 +327,7 @@ public struct MasterPb_DiskTag: WireMessage {
         case 1005: try reader.read(&lendsReserve)
         case 1006: try reader.read(&_replicaReserve)
         case 1007: try reader.read(&shardReserve)
+        case 1008: try reader.read(&totalBytes)
         default: reader.keep()
         }
     }
@@ -342,6 +344,7 @@ public struct MasterPb_DiskTag: WireMessage {
         writer.write(1005, lendsReserve)
         writer.write(1006, _replicaReserve)
         writer.write(1007, shardReserve)
+        writer.write(1008, totalBytes)
     }
 }
 

@@ -34,6 +34,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var hasUsedEpochs_p = false
     public var objectFault: UInt32 = 0
     public var objectError = ""
+    public var deletes: [UInt64] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -63,6 +64,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 25: try reader.read(&hasUsedEpochs_p)
         case 26: try reader.read(&objectFault)
         case 27: try reader.read(&objectError)
+        case 28: try reader.read(&deletes)
         default: reader.keep()
         }
     }
@@ -92,6 +94,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(25, hasUsedEpochs_p)
         writer.write(26, objectFault)
         writer.write(27, objectError)
+        writer.write(28, deletes)
     }
 }
 
