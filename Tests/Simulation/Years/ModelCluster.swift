@@ -22,6 +22,7 @@ final class ModelCluster {
     var events: [String: Int] = [:]
     /// Whether to print every job.
     var tells = false
+    let watch = JobWatch()
 
     private let users: [String: Scenario.Users]
     private var configuration = MasterConfiguration(directory: "")
@@ -213,6 +214,7 @@ final class ModelCluster {
     private func runJobs() -> Bool {
         var running = [ModelJob]()
         var hasClaimed = false
+        watch.begin(in: self)
         while true {
             let (started, hasMore) = withScheduler { scheduler, map, conditions in
                 let next = scheduler.next(map, conditions)
@@ -221,7 +223,10 @@ final class ModelCluster {
             running += started.map { ModelJob($0, in: self) }
             guard !running.isEmpty || hasMore else { return hasClaimed }
             var isStuck = !running.isEmpty
-            for job in running where job.advanceToCopy() { isStuck = false }
+            for job in running where job.advanceToCopy() {
+                isStuck = false
+                watch.noteStep(of: job, among: running, in: self)
+            }
             hasClaimed = hasClaimed || running.contains(where: \.hasClaimed)
             running.removeAll(where: \.hasEnded)
             if isStuck { now += 1 }

@@ -10,9 +10,11 @@ import ReplicaControl
 /// The cluster simulator checks how the steps keep files safe. Here they take space and free it,
 /// and fail where a server would refuse them for lack of space.
 final class ModelJob {
-    private let job: Job
+    let job: Job
     private unowned let cluster: ModelCluster
     private var steps: [Step]
+    /// Why the job must not drop deleted files, as judged when it began.
+    private let objection: Violation?
     private var written: Encoding?
     /// The space that the current step has taken for its copies, before it switches to them.
     private var copies: [(disk: ModelDisk, bytes: UInt64)] = []
@@ -25,11 +27,15 @@ final class ModelJob {
         self.cluster = cluster
         steps = job.steps
         hasClaimed = !job.claims.isEmpty
+        objection = JobWatch.objection(to: job, in: cluster)
     }
 
     private var id: VolumeID { job.volume }
     private var volume: ModelVolume? { cluster.volumes[id] }
     private var replicas: [ModelReplica] { volume?.replicas ?? [] }
+
+    /// Whether the job holds space that it will give back: a copy, or a decoded replica.
+    var isBorrowing: Bool { !copies.isEmpty || [.vacuum, .tier].contains(job.kind) }
 
     /// Runs steps until one holds space for a copy; returns `false` if the first has to wait.
     func advanceToCopy() -> Bool {
@@ -158,6 +164,7 @@ final class ModelJob {
             replica.records = source.records
             replica.tombstones = source.tombstones
             replica.expired = source.expired
+            replica.deleteLog = source.deleteLog
             replica.revision = source.revision
             replica.status.base = source.status.base
             replica.formerSize = source.formerSize
@@ -232,6 +239,7 @@ final class ModelJob {
     {
         guard copies.isEmpty, let volume, !members.isEmpty else {
             releaseCopies()
+            if let objection { cluster.watch.report(objection) }
             for member in members { member.rewrite(onto: base) }
             return true
         }
@@ -310,8 +318,9 @@ final class ModelJob {
             shard.checksum = 1
             shard.size = encoding.shardSize + encoding.shardSize / 1000
             shard.nonce = cluster.newID()
-            func rank(_ disk: ModelDisk) -> (Int, Int64) {
+            func rank(_ disk: ModelDisk) -> (Int, Int, Int64) {
                 (
+                    isReplacing(shard, on: disk) || disk.space.headroom >= shard.size ? 0 : 1,
                     disk.shards.keys.count { $0.encoding == encoding.id },
                     -Int64(room(on: disk, for: shard))
                 )
@@ -329,11 +338,14 @@ final class ModelJob {
     }
 
     private func room(on disk: ModelDisk, for shard: ShardStatus) -> UInt64 {
+        isReplacing(shard, on: disk) ? disk.space.free : disk.space.usable
+    }
+
+    private func isReplacing(_ shard: ShardStatus, on disk: ModelDisk) -> Bool {
         let replaces = disk.shards.keys.contains {
             $0.volume == id && $0.encoding != shard.id.encoding
         }
         return replaces && cluster.plant != .reserveForReplicasOnly
-            ? disk.space.free : disk.space.usable
     }
 }
 

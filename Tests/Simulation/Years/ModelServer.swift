@@ -17,7 +17,7 @@ final class ModelDisk {
             noteChange()
         }
     }
-    /// The bytes of the copies that running jobs are writing.
+    /// The bytes of the copies that running jobs are writing, and of other programs.
     var temporaryBytes: UInt64 = 0 { didSet { noteChange() } }
     /// The `-max` of the directory, which an operator may change.
     var slots: Scenario.Slots { didSet { noteChange() } }
@@ -39,6 +39,15 @@ final class ModelDisk {
     var space: SpaceReport { measure().space }
     /// The bytes that replicas and shards may take.
     var capacity: UInt64 { hardware.size - min(hardware.size, measure().floor) }
+
+    /// Whether less than the floor is free, which unlike ``isLow`` does not depend on the past.
+    var isBelowFloor: Bool { space.free < measure().floor }
+
+    /// Whether volumes take more than 80 % of the space that they can use, or nearly none is left.
+    var isShortOfSpace: Bool {
+        let used = hardware.size - space.free
+        return space.isNearlyFull || used > 4 * space.usable
+    }
 
     var takenSlots: Int {
         replicas.values.count { !$0.isThin } + (shards.count + 3) / 4
@@ -134,7 +143,10 @@ final class ModelServer {
             let growing = disk.replicas.values.count {
                 !$0.isThin && $0.size < Scenario.volumeSizeLimit
             }
-            return (disk.space.isNearlyFull ? 1 : 0, Double(growing) / Double(disk.space.usable))
+            return (
+                disk.space.crowding(withReplicaOf: bytes),
+                Double(growing) / Double(disk.space.usable)
+            )
         }
         return disks.filter {
             $0.hardware.type == type && $0.space.usable > bytes && (!needsSlot || $0.freeSlots > 0)
@@ -180,8 +192,12 @@ final class ModelServer {
         let slots = disk.takenSlots + disk.freeSlots
         heartbeat.maxVolumes[type, default: 0] += slots
         heartbeat.directorySlots[number] = DirectorySlots(diskType: type, maxVolumes: slots)
+        let reported = SpaceReport(
+            total: plant == .diskSizeUnknown ? 0 : space.total, free: space.free,
+            usable: space.usable, reserve: space.reserve)
         var room = DirectoryRoom(
-            fileSystem: number, freeBytes: space.free, space, isOpen: !disk.isLow)
+            fileSystem: number, freeBytes: space.free, reported, isOpen: !disk.isLow)
+        room.isNearlyFull = space.isNearlyFull
         if plant == .reserveForReplicasOnly { room.lendsReserve = false }
         heartbeat.rooms[number] = room
         let sum = heartbeat.diskSpace[type] ?? DiskSpace()
@@ -213,9 +229,16 @@ final class ModelServer {
     private func status(of replica: ModelReplica) -> ReplicaStatus {
         var status = replica.status
         if replica.isThin { status.localSize = replica.localSize }
+        switch plant {
+        case .deletesUndated: break
+        case .oneDateForAllDeletes:
+            let last = replica.deleteLog.groups.last?.second ?? 0
+            status.history.deletes = replica.deleteLog.redated { _ in last }
+        default: status.history.deletes = replica.deleteLog
+        }
         guard replica.records > 0, plant != .firstFileForgotten else { return status }
-        status.history = ReplicaHistory(
-            firstWrite: replica.volume.firstWrite ?? 0, formerSize: replica.formerSize)
+        status.history.firstWrite = replica.volume.firstWrite ?? 0
+        status.history.formerSize = replica.formerSize
         return status
     }
 }

@@ -20,6 +20,8 @@ final class ModelVolume {
     private(set) var lastWrite: UInt64 = 0
     /// The largest size that the volume has had since its first file.
     private(set) var peakSize: UInt64 = 0
+    /// The exact deletes of the last day whose files a replica still has.
+    private var deletes: [Cohort] = []
 
     init(_ settings: VolumeInfo, _ users: Scenario.Users) {
         self.settings = settings
@@ -34,6 +36,15 @@ final class ModelVolume {
     func liveFiles(since time: UInt64) -> UInt64 {
         cohorts.reduce(0) { $0 + ($1.time >= time ? $1.files : 0) }
     }
+
+    /// Returns the share of the volume that was deleted after the Unix second `time`.
+    func share(deletedAfter time: UInt64) -> Double {
+        let files = deletes.reduce(0) { $0 + ($1.time > time ? $1.files : 0) }
+        return Double(files * (users.fileSize + ModelReplica.tombstoneBytes)) / Double(max(1, size))
+    }
+
+    /// The share of the volume that a vacuum would drop.
+    var garbageShare: Double { 1 - Double(liveBytes + 8) / Double(max(8, size)) }
 
     func add(_ files: UInt64, now: UInt64) {
         if cohorts.last?.time == now {
@@ -52,16 +63,22 @@ final class ModelVolume {
     func age(by seconds: UInt64, now: UInt64, _ random: inout SeededGenerator) {
         switch users.end {
         case .never: break
-        case .atRandom: delete(share: Double(seconds) / Double(users.lifetime), &random)
+        case .atRandom:
+            delete(
+                share: Double(seconds) / Double(users.lifetime), over: seconds, now: now, &random)
         case .byAge, .volumeTTL, .fileTTL:
             let over = cohorts.prefix { $0.time + users.lifetime < now }
-            let files = over.reduce(0) { $0 + $1.files }
             cohorts.removeFirst(over.count)
-            end(files, hasExpired: users.end != .byAge)
+            for cohort in over {
+                end(cohort.files, at: cohort.time + users.lifetime, hasExpired: users.end != .byAge)
+            }
         }
     }
 
-    func delete(share: Double, _ random: inout SeededGenerator) {
+    /// Deletes a share of the files, evenly over the `seconds` before `now`.
+    func delete(
+        share: Double, over seconds: UInt64 = 0, now: UInt64, _ random: inout SeededGenerator
+    ) {
         var files: UInt64 = 0
         for index in cohorts.indices {
             let exact =
@@ -71,22 +88,31 @@ final class ModelVolume {
             files += count
         }
         cohorts.removeAll { $0.files == 0 }
-        end(files, hasExpired: false)
+        let recent = files * day / max(day, seconds)
+        end(files - recent, at: now - day, hasExpired: false)
+        end(recent, at: now, hasExpired: false)
     }
 
     /// Notes that a replica was rewritten; a volume that is then empty begins anew.
     func noteRewrite() {
+        if replicas.allSatisfy({ $0.tombstones == 0 }) { deletes = [] }
         if replicas.allSatisfy({ $0.records == 0 }) {
             firstWrite = nil
             peakSize = 0
         }
     }
 
-    private func end(_ files: UInt64, hasExpired: Bool) {
+    private func end(_ files: UInt64, at time: UInt64, hasExpired: Bool) {
         guard files > 0 else { return }
         liveFiles -= files
         for replica in replicas {
             replica.change { if hasExpired { $0.expired += files } else { $0.tombstones += files } }
+        }
+        guard !hasExpired else { return }
+        deletes = deletes.filter { $0.time + day > time } + [Cohort(time: time, files: files)]
+        let bytes = files * (users.fileSize + ModelReplica.tombstoneBytes)
+        for replica in replicas {
+            replica.deleteLog.add(bytes: bytes, at: time, size: replica.size)
         }
     }
 }
@@ -104,6 +130,7 @@ final class ModelReplica {
     var records: UInt64 = 0, tombstones: UInt64 = 0, expired: UInt64 = 0
     var revision: UInt16 = 0
     var formerSize: UInt64 = 0
+    var deleteLog = DeleteLog()
 
     init(of volume: ModelVolume, on disk: ModelDisk, openID: OpenID) {
         self.volume = volume
@@ -134,6 +161,7 @@ final class ModelReplica {
             formerSize = volume.liveFiles == 0 ? 0 : max(formerSize, size)
             records = volume.liveFiles
             tombstones = 0
+            deleteLog = DeleteLog()
             expired = 0
             status.base = base
             revision &+= 1

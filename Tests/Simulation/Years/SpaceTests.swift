@@ -9,62 +9,7 @@ import Testing
 
 /// Single situations on the model, for what the random runs do not pin down.
 @Suite struct SpaceTests {
-    /// A cluster with one busy collection, of files of 1 MiB.
-    private struct Site {
-        let cluster: ModelCluster
-        let users: Scenario.Users
-
-        /// A second collection, whose files stay on SSDs.
-        static var pinned: Scenario.Users {
-            var rule = CollectionRule(name: "pinned")
-            rule.diskType = "ssd"
-            return Scenario.Users(
-                name: "pinned", replication: .single, end: .never, lifetime: 0, fileSize: 1 << 20,
-                filesPerSecond: 0, rule: rule)
-        }
-
-        init(
-            _ servers: [[(type: String, gibibytes: UInt64)]], slots: Scenario.Slots = .usual,
-            replication: UInt8 = 0, ttlDays: UInt64 = 0,
-            rule fields: KeyValuePairs<CollectionRule.Field, String> = [:]
-        ) throws {
-            var random = SeededGenerator(seed: 1)
-            var rule = CollectionRule(name: "c")
-            for (field, text) in fields { try rule.set(field, to: text) }
-            users = Scenario.Users(
-                name: "c", replication: ReplicaPlacement(stored: replication),
-                end: ttlDays > 0 ? .volumeTTL : .never, lifetime: ttlDays * day, fileSize: 1 << 20,
-                filesPerSecond: 0, rule: rule)
-            var scenario = Scenario(&random)
-            scenario.users = [users, Self.pinned]
-            scenario.servers = servers.map { disks in
-                disks.map { .init(type: $0.type, size: $0.gibibytes * gibibyte, slots: slots) }
-            }
-            cluster = ModelCluster(scenario, seed: 1, plant: nil)
-        }
-
-        @discardableResult
-        func upload(_ files: UInt64) throws -> ModelVolume {
-            guard case .assigned(let assigned) = cluster.assign(files, for: users) else {
-                throw Violation(invariant: .room, text: cluster.summary)
-            }
-            let volume = try #require(cluster.volumes[assigned.fid.volume])
-            volume.add(files, now: cluster.now)
-            cluster.sendHeartbeats()
-            return volume
-        }
-
-        func delete(_ share: Double, in volume: ModelVolume) {
-            var random = SeededGenerator(seed: 1)
-            volume.delete(share: share, &random)
-            cluster.sendHeartbeats()
-        }
-
-        func wait(_ seconds: UInt64) {
-            cluster.pass(seconds)
-            cluster.settle()
-        }
-    }
+    private typealias Site = ModelSite
 
     private static let moving: KeyValuePairs<CollectionRule.Field, String> = [
         .disk: "ssd", .moveAfter: "10d", .moveTo: "hdd",
@@ -77,7 +22,7 @@ import Testing
         #expect(try site.upload(1) === first)
         site.wait(60)
         site.delete(0.9, in: first)
-        site.wait(900)
+        site.wait(day)
         site.cluster.elect()
         #expect(first.replicas[0].revision == 1)
         #expect(try site.upload(1) !== first)
@@ -232,9 +177,9 @@ import Testing
     @Test func aVolumeThatIsAboutToExpireIsNotRewritten() throws {
         let site = try Site([[("", 400)]], ttlDays: 10)
         let volume = try site.upload(2000)
-        site.wait(9 * day)
+        site.wait(8 * day)
         site.delete(0.5, in: volume)
-        site.wait(900)
+        site.wait(day + 900)
         #expect(volume.replicas[0].revision == 0)
     }
 
@@ -243,8 +188,10 @@ import Testing
             let site = try Site([[("", UInt64(gibibytes))]])
             let volumes = try (0..<6).map { _ in try site.upload(10 << 10) }
             site.delete(0.15, in: volumes[0])
-            site.wait(900)
-            #expect(volumes[0].replicas[0].revision == revision)
+            for seconds in [900, day] {
+                site.wait(seconds)
+                #expect(volumes[0].replicas[0].revision == revision)
+            }
         }
     }
 
@@ -268,12 +215,12 @@ import Testing
         let volume = try site.upload(20 << 10)
         site.wait(2 * day)
         try #require(volume.replicas.allSatisfy { $0.isThin })
+        site.delete(share, in: volume)
         // A volume without files needs no room, so its disks may be fuller than the floor allows.
         for disk in site.cluster.disks {
             disk.temporaryBytes = share == 1 ? disk.space.free - (1 << 20) : disk.space.usable + 1
         }
         let before = site.cluster.disks.map(\.space.free)
-        site.delete(share, in: volume)
         site.wait(900)
         #expect(zip(before, site.cluster.disks).allSatisfy { $1.space.free > $0 + 7 * gibibyte })
     }

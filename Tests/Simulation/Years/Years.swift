@@ -1,8 +1,8 @@
-import Cluster
 import Model
 import Platform
 import ReplicaControl
 
+@testable import Cluster
 @testable import Master
 
 /// A bug that the simulation puts into its servers or its leader, and has to catch.
@@ -15,6 +15,12 @@ enum Plant: CaseIterable {
     case noFallbacks
     /// Servers keep no room to vacuum encoded volumes.
     case reserveForReplicasOnly
+    /// Servers do not report when files were deleted.
+    case deletesUndated
+    /// Servers give all deletes the time of the last, so steady deletes never grow old.
+    case oneDateForAllDeletes
+    /// Servers do not report the size of each disk, so jobs stop only at `-minFreeSpace`.
+    case diskSizeUnknown
 
     var invariants: [Violation.Invariant] {
         switch self {
@@ -22,6 +28,9 @@ enum Plant: CaseIterable {
         case .expiredFilesCount: [.quota, .room]
         case .noFallbacks: [.room]
         case .reserveForReplicasOnly: [.recovery]
+        case .deletesUndated: [.undo]
+        case .oneDateForAllDeletes: [.reclaiming, .tiering]
+        case .diskSizeUnknown: [.headroom]
         }
     }
 }
@@ -38,6 +47,14 @@ struct Violation: Error, CustomStringConvertible {
         case closing
         /// A volume is tiered soon after its rule's age, however full the disks are.
         case tiering
+        /// Unless space is short, the deletes of the last day cause no vacuum, and no job drops them
+        /// if they are a sixth of their volume.
+        case undo
+        /// A volume with enough older garbage is vacuumed, in spite of steady deletes and elections.
+        case reclaiming
+        /// No automatic job takes a disk to a level at which status complains, except to restore
+        /// protection.
+        case headroom
     }
 
     let invariant: Invariant
@@ -50,6 +67,8 @@ struct Violation: Error, CustomStringConvertible {
 final class Years {
     /// The share of the usable space, and of a quota, below which no upload may be refused.
     private static let roomShare = 0.7, quotaShare = 0.85
+    /// The share of recent deletes below which no job may wait: a sixth, less the error of the log.
+    private static let steadyShare = 1.0 / 6 - 1.0 / 64
 
     let scenario: Scenario
     let cluster: ModelCluster
@@ -62,6 +81,8 @@ final class Years {
     private var random: SeededGenerator
     /// The fractions of files that each collection has yet to upload.
     private var owed: [Double]
+    /// The Unix second in which the last round of jobs began.
+    private var passedAt: UInt64 = 0
 
     /// The collection that fills the cluster in the end.
     private static let filler = Scenario.Users(
@@ -81,8 +102,9 @@ final class Years {
 
     func run() throws(Violation) {
         for step in 0..<scenario.steps {
-            pass(scenario.stepSeconds)
+            try pass(scenario.stepSeconds)
             try checkTiered()
+            try checkVacuumed()
             if Int.random(in: 0..<25, using: &random) == 0 { cluster.elect() }
             for number in scenario.users.indices { try upload(for: number) }
             // The first half of a run is long enough for every lifetime and age to have passed.
@@ -92,12 +114,27 @@ final class Years {
         }
         figures.countSlowVolumes(cluster, scenario)
         cluster.master.topology.checkInvariants()
+        try deleteByMistake()
         try fillAndEmpty()
+        try crowdDisks()
+    }
+
+    /// Deletes half of the newest volume's files, and lets a day with elections and a balance pass.
+    private func deleteByMistake() throws(Violation) {
+        cluster.sortedVolumes.last { $0.liveFiles > 0 }?.delete(
+            share: 0.5, now: cluster.now, &random)
+        for seconds in [900, day - 3600, 3600] {
+            cluster.elect()
+            cluster.withScheduler { scheduler, _, _ in scheduler.requestBalance() }
+            try pass(seconds)
+        }
+        try checkVacuumed()
     }
 
     /// Lets files end, volumes expire, and the leader do its work.
-    private func pass(_ seconds: UInt64) {
+    private func pass(_ seconds: UInt64) throws(Violation) {
         let now = cluster.now + seconds
+        passedAt = now
         for volume in cluster.sortedVolumes {
             volume.age(by: seconds, now: now, &random)
             guard !volume.settings.ttl.isNone, volume.firstWrite != nil,
@@ -110,6 +147,7 @@ final class Years {
         }
         cluster.pass(seconds)
         cluster.settle()
+        if let violation = cluster.watch.violation { throw violation }
         if cluster.master.leader?.scheduler.earlyMoves.servers.isEmpty == false {
             cluster.events["steps with early moves", default: 0] += 1
         }
@@ -183,11 +221,33 @@ final class Years {
 
     // MARK: Invariants
 
+    /// Returns the share that was deleted within a day before the last round of jobs.
+    private func recentShare(of volume: ModelVolume) -> Double {
+        volume.share(deletedAfter: passedAt - day)
+    }
+
+    private func checkVacuumed() throws(Violation) {
+        for volume in cluster.sortedVolumes
+        where volume.garbageShare > 0.3 && volume.replicas[0].expired == 0
+            && volume.settings.ttl.isNone
+        {
+            let recent = recentShare(of: volume)
+            guard recent < Self.steadyShare, volume.garbageShare - recent > 0.3 + 1.0 / 64,
+                volume.replicas[0].status.base?.kind != .objects,
+                cluster.master.leader?.scheduler.notes[volume.id]?.errors[.vacuum] == nil
+            else { continue }
+            throw Violation(
+                invariant: .reclaiming,
+                text: "volume \(volume.id) is not vacuumed\n\(cluster.summary)")
+        }
+    }
+
     private func checkTiered() throws(Violation) {
         for volume in cluster.sortedVolumes
         where volume.liveFiles > 0 && volume.replicas[0].status.base?.kind != .objects {
             guard let age = volume.users.rule.tierAfterSeconds,
-                cluster.now > volume.lastWrite + age + 3 * scenario.stepSeconds
+                cluster.now > volume.lastWrite + age + 3 * scenario.stepSeconds,
+                recentShare(of: volume) < Self.steadyShare
             else { continue }
             throw Violation(
                 invariant: .tiering, text: "volume \(volume.id) is overdue\n\(cluster.summary)")
@@ -287,10 +347,37 @@ final class Years {
         return live / max(1, usable)
     }
 
+    /// Uploads until the cluster is full.
+    ///
+    /// The last fifth of a disk lasts for a round of the vacuum, which frees the recent deletes.
+    private func fill() throws(Violation) {
+        var filling = 0
+        while try upload(4 << 10, for: Self.filler, otherwise: .room) {
+            let map = cluster.master.topology
+            let count = map.connectedServers.flatMap { DiskFill.all(on: $0, diskType: "", map) }
+                .count(where: \.isFilling)
+            if count > exchange(&filling, with: count) { cluster.settle() }
+        }
+    }
+
+    /// Lets other programs take most of some disks' headroom, while steps and a balance become due.
+    private func crowdDisks() throws(Violation) {
+        for _ in 0..<4 {
+            for disk in cluster.disks {
+                disk.temporaryBytes = 0
+                guard Bool.random(using: &random) else { continue }
+                disk.temporaryBytes =
+                    disk.space.headroom / 100 * .random(in: 80...99, using: &random)
+            }
+            cluster.withScheduler { scheduler, _, _ in scheduler.requestBalance() }
+            try pass(8 * scenario.stepSeconds)
+        }
+    }
+
     private func fillAndEmpty() throws(Violation) {
-        while try upload(16 << 10, for: Self.filler, otherwise: .room) {}
+        try fill()
         cluster.settle()
-        while try upload(16 << 10, for: Self.filler, otherwise: .room) {}
+        try fill()
         // The operator deletes old files if there are enough of them, which may all be encoded.
         let volumes = cluster.sortedVolumes.filter { $0.replicas[0].disk.hardware.type == "" }
         let groups = [
@@ -301,11 +388,11 @@ final class Years {
         for group in groups {
             for _ in 0..<8 where liveShare(of: "", Self.filler.replication) > Self.roomShare - 0.05
             {
-                for volume in group { volume.delete(share: share, &random) }
+                for volume in group { volume.delete(share: share, now: cluster.now, &random) }
             }
         }
         // A vacuum that finds no room at first has to wait for the next round.
-        for _ in 0..<2 { pass(900) }
+        for _ in 0..<2 { try pass(900) }
         guard try upload(1024, for: Self.filler, otherwise: .recovery) else { return }
         cluster.events["recoveries", default: 0] += 1
     }

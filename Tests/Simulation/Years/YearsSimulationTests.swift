@@ -79,7 +79,8 @@ import Testing
     /// Each seed is one that catches the bug soon; a change of the scenarios needs others.
     @Test(arguments: [
         (Plant.firstFileForgotten, 2), (.expiredFilesCount, 4), (.noFallbacks, 38),
-        (.reserveForReplicasOnly, 13),
+        (.reserveForReplicasOnly, 13), (.deletesUndated, 1), (.oneDateForAllDeletes, 2),
+        (.diskSizeUnknown, 10),
     ])
     func plantedBugsAreCaught(_ plant: Plant, seed: Int) throws {
         let violation = try #require(Years(seed: UInt64(seed), plant: plant).violation())

@@ -1,0 +1,134 @@
+import Allocation
+import Model
+import Platform
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Master
+
+/// What automatic jobs do after deletes, with the default delay.
+@Suite struct UndoWindowTests {
+    private static let servers = Array(repeating: [(type: "", gibibytes: UInt64(400))], count: 3)
+
+    /// Expects that a volume is rewritten when a day has passed, whatever elections there are.
+    private func expectRewriteAfterADay(of volume: ModelVolume, in site: ModelSite) {
+        let records = volume.replicas[0].records
+        for _ in 0..<23 {
+            site.cluster.elect()
+            site.wait(3600)
+        }
+        #expect(volume.replicas.allSatisfy { $0.records == records })
+        site.wait(3600)
+        #expect(volume.replicas.allSatisfy { $0.records < records })
+    }
+
+    @Test(arguments: [0.05, 0.5, 1]) func onlyOldGarbageMakesAVacuumDue(_ share: Double) throws {
+        let site = try ModelSite(Self.servers, replication: 1)
+        let volume = try site.upload(2000)
+        site.delete(0.29, in: volume)
+        site.wait(2 * day)
+        site.delete(share, in: volume)
+        expectRewriteAfterADay(of: volume, in: site)
+    }
+
+    @Test func garbageThatComesOfAgeDoesNotMakeALaterMassDeleteFinal() throws {
+        let site = try ModelSite(Self.servers)
+        let volume = try site.upload(2000)
+        site.delete(0.4, in: volume)
+        site.wait(day - 3600)
+        site.delete(0.5, in: volume)
+        expectRewriteAfterADay(of: volume, in: site)
+    }
+
+    @Test(arguments: [CollectionRule.Field.encodeAfter, .tierAfter], [false, true])
+    func stepsAndTheirVacuumsWait(_ step: CollectionRule.Field, isTaken: Bool) throws {
+        let site = try ModelSite(Self.servers, rule: [step: "2d", .shards: "4+2"])
+        let volume = try site.upload(2000)
+        site.wait(isTaken ? 3 * day : 2 * day - 60)
+        try #require(volume.replicas[0].isThin == isTaken)
+        site.delete(isTaken ? 1 : 0.2, in: volume)
+        expectRewriteAfterADay(of: volume, in: site)
+    }
+
+    @Test func theLastFilesOfATieredVolumeAreKept() throws {
+        let site = try ModelSite(Self.servers, rule: [.tierAfter: "1d"])
+        let volume = try site.upload(2000)
+        site.wait(2 * day)
+        site.delete(0.97, in: volume)
+        site.wait(2 * day)
+        site.delete(1, in: volume)
+        expectRewriteAfterADay(of: volume, in: site)
+    }
+
+    @Test func aWaitingStepSaysWhy() throws {
+        let site = try ModelSite(Self.servers, rule: [.tierAfter: "1h"])
+        site.delete(0.2, in: try site.upload(2000))
+        site.wait(7200)
+        let blocked = try #require(site.cluster.master.leader?.scheduler.blockedSteps.first)
+        #expect(blocked.reason.contains("-vacuumDelaySeconds"))
+    }
+
+    @Test func aVolumeWhoseFilesAreAllSoonDeletedIsVacuumedWithinAWeek() throws {
+        let site = try ModelSite(Self.servers)
+        let volume = try site.upload(1)
+        for _ in 0..<7 * 24 {
+            volume.add(10, now: site.cluster.now)
+            site.delete(1, in: volume)
+            site.wait(3600)
+        }
+        #expect(volume.replicas[0].revision > 0)
+    }
+
+    @Test func aRequestedVacuumDoesNotWait() throws {
+        let site = try ModelSite(Self.servers)
+        let volume = try site.upload(2000)
+        site.delete(0.5, in: volume)
+        site.cluster.withScheduler {
+            _ = try? $0.submit(.vacuum(threshold: 0.3, isAutomatic: false), for: volume.id, $1, $2)
+        }
+        site.wait(5)
+        #expect(volume.replicas[0].revision == 1)
+    }
+
+    @Test func aServerThatDatesNoDeletesIsVacuumedAtOnce() throws {
+        let site = try ModelSite(Self.servers, plant: .deletesUndated)
+        let volume = try site.upload(2000)
+        site.delete(0.5, in: volume)
+        site.wait(900)
+        #expect(volume.replicas[0].revision == 1)
+    }
+
+    @Test func aFullVolumeDoesNotWaitOnceUploadsLackASlot() throws {
+        let site = try ModelSite([[("", 400)]], slots: .fixed(1))
+        let volume = try site.upload(30_000)
+        site.delete(0.5, in: volume)
+        site.wait(900)
+        #expect(throws: Violation.self) { try site.upload(1) }
+        site.wait(5)
+        #expect(try site.upload(1) === volume)
+    }
+
+    @Test func aLeaderWhoseClockHasJumpedKeepsWaiting() throws {
+        let site = try ModelSite(Self.servers)
+        site.delete(0.5, in: try site.upload(2000))
+        for (doubt, count) in [(2 * day, 0), (0, 1)] {
+            let due = site.cluster.withScheduler { scheduler, map, conditions in
+                var later = conditions
+                later.wallSeconds += 2 * day
+                later.untrustedSeconds = doubt
+                return scheduler.vacuumCandidates(from: 0, map, later).ids
+            }
+            #expect(due.count == count)
+        }
+    }
+
+    @Test func anElectionDoesNotRestartTheIntervalOfTheVacuum() {
+        var settings = MasterConfiguration(directory: "").schedulerSettings
+        #expect(settings.firstVacuum == settings.vacuumInterval)
+        settings.uptimeAtElection = .seconds(3600)
+        #expect(settings.firstVacuum == .seconds(60))
+        settings.vacuumDelay = nil
+        #expect(settings.firstVacuum == settings.vacuumInterval)
+    }
+}
