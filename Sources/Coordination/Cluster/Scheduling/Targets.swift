@@ -153,7 +153,7 @@ struct Targets<Map: ClusterMap> {
         if let replica = set.replica(on: server.key) {
             let isReusable =
                 replica.supports(.directives) && set.isWhole && !planner.map.isDrained(replica)
-                && !set.row.isStranded(replica) && replica.diskType == type
+                && !set.row.isStranded(replica) && replica.diskType == type && !replica.isUnwritable
                 && set.leftovers.contains { $0.directory == replica.directory }
             return isReusable ? nil : "\(url) already has a replica"
         }

@@ -36,6 +36,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
             (try? planner.checkMovable(set)) != nil
         else { return nil }
         let set = set.targeting(member.diskType)
+        // Only a failing disk endangers the replica, and so may cost another disk its headroom.
+        let planner = planner.keeping(canDelete(member) ? .everywhere : .nowhere)
         // A move within the server must delete the old files, and copies them unchecked.
         if canDelete(member), member.info.readOnlyCanDelete, note.errors[.placement] == nil,
             let job = planner.moveWithinServer(.placement, member, of: set)
