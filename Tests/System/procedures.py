@@ -193,7 +193,7 @@ def failed_disk(lab, files):
     with lab.section("A disk has failed") as section:
         section.wait(1, "has failed")
         replace_disk(lab, disk)
-        end_healthy(section, files, 1)
+        end_healthy(section, files)
         section.run()
 
 

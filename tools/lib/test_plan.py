@@ -219,7 +219,7 @@ def system() -> list[Step]:
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
                "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
-               "mirror_remedies", "storage_remedies", "whole_copies"]
+               "mirror_remedies", "storage_remedies", "unattended", "whole_copies"]
     return [
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),

@@ -263,6 +263,44 @@ import Testing
         #expect(try MasterCommand(decoding: command.encoded) == command)
     }
 
+    @Test func theTimeOfAReplacementIsStoredWithinTheServerID() throws {
+        var row = DirectoryRow(name: "a", serverID: "s", url: "h:1")
+        row.unconvertedVolumes = [3]
+        row.replacedAt = 77
+        let older = DirectoryRow(name: "a", serverID: "s\u{0}3\u{0}r77", url: "h:1")
+        let command = MasterCommand.changeCatalog([.putDirectory(row)])
+        #expect(command.encoded == MasterCommand.changeCatalog([.putDirectory(older)]).encoded)
+        #expect(try MasterCommand(decoding: command.encoded) == command)
+    }
+
+    @Test func aResumptionIsStoredAsRetiredReplicas() throws {
+        let stored: [UInt64] = [
+            0x9E37_79B9_7F4A_7C11, 0x3C6E_F372_FE94_F826, 0xDAA6_6D2C_7DDF_749E,
+            0x78DD_E6E5_FD29_E260, 0x1715_609F_7C74_6C6C, 0x5253_0103_97AE_D4FE,
+        ]
+        func row(retired: [UInt64]) -> VolumeRow {
+            let member = CatalogReplica(DirectoryID(bits: 0xA), .member)
+            return VolumeRow(
+                id: 3, stage: .established, mode: .epochs,
+                replicas: [member] + retired.map { CatalogReplica(DirectoryID(bits: $0), .retired) }
+            )
+        }
+        var resumed = row(retired: [0xB])
+        resumed.resumption = Resumption(late: [DirectoryID(bits: 0xC)], epoch: 4, dataFiles: [0xA1])
+        resumed.resumption?.digest = .init(sum: 0x1234, files: 5)
+        let command = MasterCommand.changeCatalog([.put(resumed)])
+        #expect(
+            command.encoded
+                == MasterCommand.changeCatalog([.put(row(retired: [0xB] + stored))]).encoded)
+        #expect(try MasterCommand(decoding: command.encoded) == command)
+        // An earlier release may drop the oldest entries, or add one.
+        let edits: [[UInt64]] = [[0xB] + stored[1...], Array(stored[3...]), stored + [0xB]]
+        for retired in edits {
+            let edited = MasterCommand.changeCatalog([.put(row(retired: retired))])
+            #expect(try MasterCommand(decoding: edited.encoded) == edited)
+        }
+    }
+
     @Test func aRecoveryKeepsRowsAndDrains() throws {
         let root = try unpack()
         let before = try stored(root)
