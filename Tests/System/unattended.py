@@ -157,6 +157,18 @@ def disk_fills(site, _):
     site.verify()
 
 
+def large_file_does_not_fit(site, _):
+    """The attempts of one upload must not fill the other members' disks."""
+    with open(site.disk.path / "log", "wb") as log:
+        subprocess.run(["cat", "/dev/zero"], stdout=log, stderr=subprocess.DEVNULL, check=False)
+        log.truncate(log.seek(0, 2) - (45 << 20))
+    site.await_overwrites([site.pair])
+    (other,) = (member for member in site.members(site.pair) if member is not site.victim)
+    check(not site.change(f"{site.pair},30000012345678", site.random.randbytes(50 << 20), other.port), "the file was stored")
+    size = (other.directory / f"pair_{site.pair}.dat").stat().st_size
+    check(size < 110 << 20, f"the other replica has grown to {size} bytes")
+
+
 def disk_turns_read_only(site, _):
     subprocess.run(["mount", "-o", "remount,abort", site.disk.path], capture_output=True, check=False)
     site.wait("the report", lambda: site.run("status", code=1))
@@ -201,6 +213,6 @@ def machine_never_returns(site, _):
 if __name__ == "__main__":
     if enter_private_mounts():
         run_scenarios("unattended", __doc__, [server_stops, disk_stops, disk_fills, disk_turns_read_only, disk_is_replaced, machine_is_late,
-                                              machine_never_returns], Site, Site.set_up)
+                                              machine_never_returns, large_file_does_not_fit], Site, Site.set_up)
     else:
         skip("unattended clusters", "this user cannot mount")

@@ -19,6 +19,8 @@ final class ReplicatedWrite: Change {
         var firstStamp: ChangeStamp?
         /// The other replicas that were contacted; counted only for metrics.
         var targets: Set<String> = []
+        /// The members that have failed to store a large file.
+        var failedMembers: Set<String> = []
     }
 
     /// The shorter timeout for the first attempt at a small change with three or more members.
@@ -161,8 +163,25 @@ final class ReplicatedWrite: Change {
             {
                 note(deleted: size)
             }
-            completion(MemberMessage.outcome(of: result, for: mutation))
+            let outcome = MemberMessage.outcome(of: result, for: mutation)
+            if case .failure(.indeterminate(let reason)) = outcome, hasFailedAgain(peer, result) {
+                return completion(.failure(.refused(reason)))
+            }
+            completion(outcome)
         }
+    }
+
+    /// Returns whether a member has failed to store a large file for the second time.
+    ///
+    /// Its disk probably lacks the room, and each further attempt would add the file to the others.
+    private func hasFailedAgain(_ peer: String, _ reply: Result<ClientResponse, ClientError>)
+        -> Bool
+    {
+        guard case .put(let content) = mutation.kind,
+            content.body.length > UploadContext.memoryLimit,
+            case .success(let response) = reply, response.status == 500
+        else { return false }
+        return progress.withLock { !$0.failedMembers.insert(peer).inserted }
     }
 
     private var hasSpareMember: Bool {
