@@ -21,6 +21,8 @@ struct ShardAdvice {
             let timing =
                 if let holder = advice.view.conditions.lockHolder {
                     "Rebuilding is paused while \(holder) holds the admin lock."
+                } else if advice.view.scheduler.areMissingShardsLost {
+                    "Shards are rebuilt automatically now, because their disk was replaced."
                 } else if let delay = advice.view.scheduler.settings.repairDelay {
                     "Shards are rebuilt automatically after they have been missing for "
                         + "\(Quantity.time(delay.components.seconds))."

@@ -159,6 +159,7 @@ struct Checker<Map: ClusterMap> {
         let isActive = set.responsive.allSatisfy { set.isActive($0) && set.hasStoredGoal($0) }
         guard set.row.mode != .compatibility else { return !isActive || isAdoptionDue() }
         guard set.supports(.directives) else { return !isActive }
+        if set.awaitsResumption { return true }
         guard !isActive || set.hasRepairableGap, set.hasSource, set.responsive.count >= set.quorum
         else { return false }
         return set.missing.isEmpty || note.hasReached(Checker.reconnectTime, now: now)

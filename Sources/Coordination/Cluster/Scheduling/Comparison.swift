@@ -21,14 +21,14 @@ struct Comparison: Sendable {
     let uniqueFiles: UInt64
     private let incarnations: [Incarnation]
     private let size: UInt64
-    /// Whether the members were in service, without which a ``LateReplica`` is only compared.
-    private let wasActive: Bool
+    /// Whether a ``LateReplica`` could be judged, and was not merely compared.
+    private let wasJudged: Bool
 
     init(uniqueFiles: UInt64, of replica: ObservedReplica, in set: ReplicaSet) {
         self.uniqueFiles = uniqueFiles
         incarnations = (set.members + [replica]).map(Incarnation.init)
         size = replica.info.size
-        wasActive = set.isActive
+        wasJudged = set.canJudgeLateReplicas
     }
 
     /// Returns whether the result is still valid.
@@ -37,7 +37,7 @@ struct Comparison: Sendable {
     /// can gain files without being reopened, if its server does not support directives or a tool
     /// writes to it.
     func holds(for replica: ObservedReplica, in set: ReplicaSet) -> Bool {
-        if set.isLate(replica.directory), set.isActive, !wasActive { return false }
+        if set.isLate(replica.directory), set.canJudgeLateReplicas, !wasJudged { return false }
         return incarnations == (set.members + [replica]).map(Incarnation.init)
             && (uniqueFiles > 0 || replica.info.size == size)
     }

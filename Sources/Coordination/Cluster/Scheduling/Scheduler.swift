@@ -79,7 +79,7 @@ package struct Scheduler: Sendable {
     /// The volumes whose jobs began without a fault, and have not failed since; see ``PlannedWork``.
     var plannedWork: Set<VolumeID> = []
     /// Whether missing shards can only have been on a replaced disk; see ``DiskReplacements``.
-    var areMissingShardsLost = false {
+    package internal(set) var areMissingShardsLost = false {
         didSet { if areMissingShardsLost, !oldValue { markDirty(shardRepairs.sorted()) } }
     }
     private(set) var controlling: [VolumeID: Job] = [:]

@@ -17,9 +17,8 @@ struct LateReplica {
         let failures = try? job.environment.withState { scheduler, _, _ in
             scheduler.notes[set.id]?.backOffs[.compare]?.tries
         }
-        guard let resumption = set.row.resumption, resumption.digest != nil,
+        guard let resumption = set.row.resumption, set.canJudgeLateReplicas,
             set.isLate(replica.directory), ReplicaEvidence(set).hasKnownHistory(replica),
-            set.row.mode == .epochs, set.isActive, set.members.allSatisfy(\.isWitness),
             (failures ?? 0) < Self.attemptLimit
         else { return nil }
         self.job = job
@@ -52,7 +51,7 @@ struct LateReplica {
     /// Returns whether neither side has dropped a tombstone that the merge needs.
     private func isMergeable(storedEpoch: Epoch) -> Bool {
         guard let member = set.members.first(where: { resumption.dataFiles.contains($0.dataFile) }),
-            replica.status?.damagedFiles == 0, !set.row.isStranded(replica),
+            set.isActive, replica.status?.damagedFiles == 0, !set.row.isStranded(replica),
             !set.hasDoubtfulBase(replica), storedEpoch > 0, storedEpoch >= resumption.epoch
         else { return false }
         // A vacuum begins an epoch, so only a replica with a later one can have had a further vacuum.
@@ -81,5 +80,23 @@ struct LateReplica {
     private func fence() async throws(StepError) -> DirectiveReply {
         let epoch = try await ReplicaGate(job).beginEpoch(for: replica.directory, unlisting: false)
         return try await job.direct(replica, .fence(resetsChanges: false), epoch: epoch)
+    }
+}
+
+extension ReplicaSet {
+    /// Whether the volume has resumed, and every member is known to have all changes since.
+    var canJudgeLateReplicas: Bool {
+        guard row.resumption?.digest != nil, row.mode == .epochs, missing.isEmpty else {
+            return false
+        }
+        // A lone member is never activated, so only its stored epoch can show that.
+        guard members.count >= quorum else { return ReplicaEvidence(self).doesMemberVouch }
+        return isActive && members.allSatisfy(\.isWitness)
+    }
+
+    /// Whether a lone member has to resume the volume, so that a late replica can become the second.
+    var awaitsResumption: Bool {
+        guard let resumption = row.resumption, resumption.digest == nil else { return false }
+        return hasSource && resumption.late.contains { replica(in: $0) != nil }
     }
 }

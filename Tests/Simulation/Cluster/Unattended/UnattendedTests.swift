@@ -64,6 +64,20 @@ import Testing
         }
     }
 
+    @Test func anExcludedReplicaRejoinsTheOnlyMemberThatReturns() {
+        World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(30)) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            world.machines[0].stop()
+            try world.delete(0, in: id, on: 1)
+            OrdinaryEvent.powerCut.begin(on: world.machines[2])
+            try world.run(for: 60 * second)
+            try world.put(1, in: id, on: 1)
+            try world.expect(world.contents(id, on: 0)?[0] == .absent, "the delete")
+            world.machines[2].start()
+            try world.waitForOrder(id, on: [0, 1, 2])
+        }
+    }
+
     @Test func aFaultDuringPlannedWorkIsReported() {
         World.play(racks: [3], seeds: 1...2, hasErasure: true) { world in
             let id = try world.makeVolume(1, on: [0, 1])
