@@ -88,8 +88,8 @@ extension MasterCommand {
         case .changeCatalog(let changes):
             var rows = RowWriter()
             for change in changes { rows.put(change) }
-            // With a tag for each format, an earlier release reports an entry as newer, not its row
-            // as invalid.
+            // The tag is 9 plus the newest format among the changes, so these tags begin at 10. An
+            // earlier release then reports an unknown command instead of an invalid row.
             out.put(9 + (changes.map(\.format).max() ?? .catalog).rawValue)
             out.put(UInt32(rows.bytes.count))
             out.put(raw: rows.bytes)
@@ -198,6 +198,8 @@ extension MasterState {
         let legacyMembership =
             version > MasterState.versionWithoutLegacyMembers
             ? try input.legacyMembership() : LegacyMembership()
+        // The encoder writes version 2 only if there is a legacy membership, and later versions
+        // only with a catalog, so the decoder rejects other combinations.
         var catalog = Catalog()
         if version > MasterState.versionWithoutCatalog {
             let authority = try input.integer(UInt64.self)
@@ -217,6 +219,7 @@ extension MasterState {
             )
         else { throw .contradictory }
         self = state
+        // For version 1 the subtraction wraps to 255, which is no format, so `.basic` applies.
         format = StateFormat(rawValue: version &- MasterState.versionWithoutCatalog) ?? .basic
     }
 }

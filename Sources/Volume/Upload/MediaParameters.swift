@@ -39,8 +39,10 @@ enum MediaParameters {
 
     /// Like ``value(of:in:)``, and tells how reliably the value was decoded.
     static func find(_ name: StaticString, in header: Span<UInt8>) -> Value? {
+        // The parameters normally begin after the first `;` (0x3b).
         let word = 0..<header.position(of: 0x3b, in: header.indices)
-        // Some clients send parameters alone: `filename="x"`.
+        // Some clients send parameters alone, as in `filename="x"`, so an `=` (0x3d) in the first
+        // word makes parsing begin at the start.
         var at = header.position(of: 0x3d, in: word) < word.upperBound ? 0 : word.upperBound + 1
         var plain = Item?.none
         var extended = [Item]()
@@ -56,14 +58,18 @@ enum MediaParameters {
             if end == item.name.upperBound {
                 if plain == nil { plain = item }
             } else if header[end] == 0x2a {
+                // A `*` marks the extended form, and `join` needs only the text after it.
                 item.name = end + 1..<item.name.upperBound
                 extended.append(item)
             }
         }
         let joined = extended.isEmpty ? nil : join(extended, header)
+        // The plain value applies only if the extended form is absent or cannot be decoded.
         guard let plain, joined == nil || joined == .undecodable else { return joined }
+        // A value without a backslash (0x5c) has no escapes, so it can be decoded directly.
         if header.position(of: 0x5c, in: plain.value) == plain.value.upperBound {
-            // Decoding replaces what is not UTF-8 with longer sequences.
+            // Decoding replaces invalid UTF-8 with three-byte characters, so a changed length shows
+            // that the character set must be guessed.
             let text = text(header, plain.value)
             if text.utf8.count == plain.value.count { return .text(text) }
         }
@@ -88,6 +94,7 @@ enum MediaParameters {
         while let item = sections["\(number)*"] ?? sections["\(number)"] {
             var part = unquoted(item, header)
             if sections["\(number)*"] != nil {
+                // The first section has the form `charset'language'text`; 0x27 is the apostrophe.
                 let fields = part.split(
                     separator: 0x27, maxSplits: 2, omittingEmptySubsequences: false)
                 if number == 0 {

@@ -307,6 +307,9 @@ final class UploadContext: Sendable {
     }
 
     /// Stores an upload only if the volume has or had its key.
+    ///
+    /// The upload may come from SeaweedFS's `fs.mergeVolumes`, which would otherwise fill a thin
+    /// replica with new files.
     private func overwrite(with upload: PreparedUpload, for client: ChangeClient) {
         let key = head.fileID.key
         let pool = handler.directories[volume].disk
@@ -318,8 +321,9 @@ final class UploadContext: Sendable {
 
     /// Submits an upload to the write path, and responds; called on the event loop.
     func write(_ upload: PreparedUpload, for client: ChangeClient) {
+        // A token with limits allows only one upload. The key must be unknown to the volume,
+        // because requiring only that no file exists would let the token restore a deleted file.
         guard head.limits != nil else { return submit(upload, for: client) }
-        // The precondition alone would let the token bring back a file that was deleted.
         let key = head.fileID.key
         let pool = handler.directories[volume].disk
         exchange.loop.run({ [volume] in try volume.isKnown(key) }, on: pool) { [self] result in

@@ -17,12 +17,14 @@ struct SpaceForecast {
 
     /// Returns a note for each disk type that will soon be full.
     ///
-    /// `usable` has an entry for each replication setting, the most common first, and only that one
-    /// counts.
+    /// `usable` has an entry for each replication setting and disk type, the most common first. The
+    /// forecast uses only the first entry of each disk type, because the others describe the same
+    /// disks.
     func issues(_ usable: @autoclosure () -> [UsableSpace]) -> [HealthIssue] {
         guard hasEnoughHistory else { return [] }
         var types: Set<String> = []
         return usable().filter { types.insert($0.diskType).inserted }.compactMap {
+            // An entry counts each file once, but every replica takes disk space.
             issue(diskType: $0.diskType, room: Double($0.bytes) * Double($0.replication.copies))
         }
     }

@@ -56,6 +56,8 @@ extension VolumeRPCService {
             } catch {
                 throw DeleteRefusal(status: 400, text: "\(error)")
             }
+            // A move pauses changes, and the wait returns `true` if there was such a pause. A
+            // volume that is gone afterwards has therefore moved.
             if await service.compatibility.pause.waitUntilResumed(id.volume),
                 service.store.volume(id.volume) == nil
             {
@@ -69,6 +71,7 @@ extension VolumeRPCService {
                 result.size = size
             } else {
                 let absence = await service.writePath.forwarder.confirmedAbsence(of: id.volume)
+                // The error is `.local` only if the master does not know the volume either.
                 let isAbsent = if case .local = absence { true } else { false }
                 throw DeleteRefusal(
                     status: isAbsent && !skipsCookie ? 404 : 500, text: "\(absence)")
@@ -140,6 +143,7 @@ extension VolumeRPCService {
         case .notMember? where file.cookie != nil || !skipsCookie: break
         case let error?: throw refusal(error)
         }
+        // A local miss is final only for a single replica, because others might have the file.
         if file.cookie == nil, service.replicas.phase(of: volume) == .single {
             throw notFound(asked, isError: !skipsCookie)
         }
@@ -164,6 +168,7 @@ extension VolumeRPCService {
     private func deleteInUnconvertedShards(_ id: FileID, skipsCookie: Bool) async throws -> UInt32?
     {
         let mutation = Mutation(.delete, id)
+        // The closure runs for a chunk manifest, which a batch may delete only with `skipsCookie`.
         let outcome = try await service.unconverted.delete(mutation, skipsCookie: skipsCookie) {
             _ in
             if skipsCookie { return nil }

@@ -14,7 +14,11 @@ struct PromotionNotes {
 
     private let status: MirrorStatus
     private let site: RemoteSite
-    /// Whether the listed volumes that the primary has deleted are dropped before a takeover.
+    /// Whether a forced promotion first deletes this site's copies of the volumes that the primary
+    /// has deleted.
+    ///
+    /// Only the volumes in `findings.deletedVolumes` are affected. That list may be incomplete, so
+    /// `findings.deletedCount` can be larger.
     private let dropsDeleted: Bool
 
     init(_ status: MirrorStatus, of site: RemoteSite, dropsDeleted: Bool = false) {
@@ -35,7 +39,8 @@ struct PromotionNotes {
             + (names.isEmpty ? "" : " (collection: \(names.joined(separator: ", ")))")
     }
 
-    /// What is missing or comes back if the site goes on without the other one.
+    /// The warnings about changes that are lost, and deleted data that returns, if this site
+    /// continues without the other one.
     var shortfalls: [String] {
         switch status.state.role {
         case .none: return []
@@ -57,8 +62,9 @@ struct PromotionNotes {
         }
         let dropped = dropsDeleted ? UInt64(findings.deletedVolumes.count) : 0
         if dropped > 0 { all.append("it deletes its copy of \(deleted(dropped))") }
+        // The warning suggests `-dropDeleted` because these volumes accept uploads after the
+        // promotion, and deleting them then would destroy the new files too.
         if findings.deletedCount > dropped {
-            // Deleting them later would take the uploads that they have got since.
             all.append(
                 "it brings back \(deleted(findings.deletedCount - dropped)), which then take uploads again"
                     + (dropped > 0

@@ -3,6 +3,9 @@ import Model
 import ReplicaControl
 
 /// Executes the steps that write and verify a base, in shards or in the object store.
+///
+/// An ``Encoding`` describes either kind of base. A base in the object store has `nil` for its
+/// `shards`, and its encoding has no `ratio`.
 struct BaseRun: Sendable {
     let job: JobRun
     private var id: VolumeID { job.id }
@@ -33,6 +36,7 @@ struct BaseRun: Sendable {
         try await job.update { row throws(StepError) in
             row.encodings.list(pending, isReady: false)
             row.encodings.domain = domain ?? row.encodings.domain
+            // `list` does nothing if the list is full, so the new entry may be missing.
             guard row.stage == .established, row.encodings[pending.id] != nil else {
                 throw StepError(.stale, "volume \(id) has changed")
             }
@@ -47,6 +51,8 @@ struct BaseRun: Sendable {
         else {
             throw StepError(.failed, "\(source.server.url) did not describe what it has written")
         }
+        // The job waits for heartbeats to report every shard. A base in the object store has no
+        // shards, so it passes at once.
         try await job.awaitReport { Base(encoding, in: $0).shards?.missing.isEmpty != false }
         return encoding
     }
@@ -62,10 +68,11 @@ struct BaseRun: Sendable {
         }
     }
 
-    /// Throws unless the base is complete, or at least readable if `needsParity` is `false`.
+    /// Throws unless the base is intact.
     ///
-    /// Each member that is not `leaving` must find the objects itself, because servers may have
-    /// different buckets.
+    /// If `needsParity` is `false`, the base may lack as many shards as it has parity shards,
+    /// because it is still readable then. Each member that is not `leaving` must find the objects
+    /// itself, because servers may have different buckets.
     func requireIntact(_ encoding: Encoding, needsParity: Bool = true, leaving: [DirectoryID] = [])
         async throws(StepError)
     {

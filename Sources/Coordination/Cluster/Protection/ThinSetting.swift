@@ -2,18 +2,23 @@ import Allocation
 import Model
 import ReplicaControl
 
-/// Chooses the replication setting with which thin replicas survive whatever their shards survive.
+/// Chooses a replication setting with which a volume's thin replicas tolerate as many failures as
+/// its shards.
+///
+/// The thin replicas hold the index, so the shards alone cannot serve files.
 struct ThinSetting {
     /// The numbers of thin replicas that the leader chooses if it has the servers.
     static let usualCopies = 3...5
 
     private let current: ReplicaPlacement
-    /// The setting that the operator has asked for, which every choice covers.
+    /// The operator's setting, which is the minimum spread over data centers, racks and servers.
     private let asked: ReplicaPlacement
     private let domain: FailureDomain
     private let shards: Protection
 
     init(_ row: VolumeRow, shards: Protection, domain: FailureDomain? = nil) {
+        // An encode may raise the setting, and then saves the operator's in `plainReplication`. The
+        // saved setting applies unless the current one has since been lowered below it.
         let plain = row.encodings.plainReplication ?? row.replication
         current = row.replication
         asked = row.replication.covers(plain) ? plain : row.replication
@@ -21,13 +26,16 @@ struct ThinSetting {
         self.domain = domain ?? row.encodings.domain
     }
 
+    /// The number of replicas that outlasts the server failures that the shards tolerate, limited
+    /// to between two and five.
     private var neededCopies: Int {
         min(max(shards.servers, 1) + 1, ThinSetting.usualCopies.upperBound)
     }
 
-    /// Returns how far a setting lags behind the shards, the most important measure first.
+    /// Returns four measures of how much less protection a setting gives than the shards.
     ///
-    /// The first two measures are promised: the failure domain, and the number of servers.
+    /// In order of importance, they count a failure domain that is too narrow, missing replicas, a
+    /// missing second data center, and missing racks. Only the first two are requirements.
     private func shortfall(of setting: ReplicaPlacement) -> [Int] {
         let centers = Int(setting.otherDataCenters)
         let racks = Int(setting.otherRacks)
@@ -45,7 +53,8 @@ struct ThinSetting {
         shortfall(of: setting).lexicographicallyPrecedes(shortfall(of: current))
     }
 
-    /// Returns whether `setting` keeps fewer promises than `other`.
+    /// Returns whether `setting` is worse than `other` in its failure domain, or else in its number
+    /// of missing replicas.
     func isWeaker(_ setting: ReplicaPlacement, than other: ReplicaPlacement) -> Bool {
         shortfall(of: other).prefix(2).lexicographicallyPrecedes(shortfall(of: setting).prefix(2))
     }
@@ -57,11 +66,15 @@ struct ThinSetting {
             $0.copies <= most && $0.covers(asked)
         }
         var best: (rank: [Int], setting: ReplicaPlacement)?
+        // A setting is relative to the rack of the first replica, so the search tries each rack.
         for main in Set(members + others) {
             let all = Neighborhood(of: main, members + others)
             let held = Neighborhood(of: main, members)
             for setting in settings where setting.fit(all) == setting.copies {
                 let changes = setting == current ? 0 : 1
+                // The lowest rank wins. Among equal shortfalls, the rank prefers more replicas,
+                // then more members that can stay, then the current setting. The stored byte breaks
+                // any remaining tie.
                 let rank =
                     shortfall(of: setting) + [
                         -setting.copies, -setting.fit(held), changes, -Int(setting.stored),
@@ -76,7 +89,8 @@ struct ThinSetting {
 }
 
 extension ReplicaSet {
-    /// Whether the thin replicas survive less than the shards, although their holders allow more.
+    /// Whether the thin replicas tolerate fewer failures than the shards, although the servers that
+    /// hold the shards and replicas could satisfy a stronger setting.
     var hasTooFewThinReplicas: Bool {
         guard let base = base?.shards, base.isComplete, !members.isEmpty else { return false }
         let choice = ThinSetting(row, shards: base.protection)

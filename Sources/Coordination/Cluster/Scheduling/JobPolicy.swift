@@ -36,7 +36,9 @@ package struct JobPolicy: Sendable {
         }
     }
 
-    /// When a job's change of the catalog gives up files, which a mirror must be told.
+    /// The condition under which a job abandons a volume's files by changing the catalog.
+    ///
+    /// The leader records such a loss before the change, because a mirror must learn of it.
     enum Loss { case never, ifNoMemberIsConnected, ifVolumeIsLive }
 
     package let role: Role
@@ -45,7 +47,9 @@ package struct JobPolicy: Sendable {
     /// Whether the job pauses after a success too, so that a slow disk cannot cause a rapid series
     /// of new epochs.
     var backsOffAfterSuccess = false
-    /// Whether the job can take long even if its load is light.
+    /// Whether the job may wait for a long time although it does little work.
+    ///
+    /// The leader otherwise expects a job with a light load to end soon by itself.
     var mayWaitLong = false
     /// Whether the volume gets no assigns while the job runs.
     var blocksAssigns = false
@@ -60,7 +64,10 @@ package struct JobPolicy: Sendable {
     var isRoutine = false
     /// The job's `reason` in `/vol/moves`, or `nil` if that route omits it.
     package var moveReason: String?
-    /// The order in which failures are shown as the volume's obstacle, or `nil` if they are not.
+    /// The priority of this job's failure as the reason that a volume makes no progress.
+    ///
+    /// Status shows only one such obstacle, so the lowest rank wins. A failure without a rank is
+    /// not shown as an obstacle.
     package var obstacleRank: Int?
 }
 

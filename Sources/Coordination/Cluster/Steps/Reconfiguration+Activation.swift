@@ -4,6 +4,10 @@ import ReplicaControl
 
 /// The last step of a reconfiguration, which lets the members accept writes again.
 extension Reconfiguration {
+    /// Activates `members` if there are enough of them to accept writes.
+    ///
+    /// `leaving` may include replicas that stay, so only those on other servers go on standby.
+    /// `currentFor` is how long the members' content has certainly not been rolled back.
     func activate(
         _ members: [Fenced], leaving: [Fenced], _ row: VolumeRow, in epoch: Epoch,
         currentFor: Duration
@@ -39,6 +43,9 @@ extension Reconfiguration {
         // The membership is already committed, so a move or repair has succeeded even if activation
         // fails. Report the error only if the job's sole purpose is to keep the volume available.
         if job.job.kind.isControl { for result in results { _ = try result.get() } }
+        // The job waits for heartbeats to show that each member has left this epoch's fence. It
+        // skips a member that has gone or reopened, because that member will not report this
+        // activation.
         try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
             members.allSatisfy { member in
                 guard let status = now.replica(in: member.directory)?.status,
@@ -74,6 +81,8 @@ extension Reconfiguration {
         let members = (set.responsive + [added].compactMap(\.self))
             .filter { $0.supports(.directives) && row[$0.directory] == .member }
         try await activate(members, in: row.epoch) { member in
+            // The leader sends the replication setting only if it changes, if the member has an
+            // unconfirmed setting from `VolumeConfigure`, or if the member is new.
             let isSet =
                 change.replication != nil || member.status?.configured != nil
                 || member.directory == added?.directory

@@ -3,7 +3,10 @@ import Model
 import ReplicaControl
 import Synchronization
 
-/// Finds and calls the other holders of one volume's SeaweedFS shards; its methods block.
+/// Finds and calls the other servers that hold one volume's SeaweedFS shards.
+///
+/// Each such holder keeps a journal (the `.ecj` file) of the keys that were deleted after the
+/// encode. This server reads those journals because it may have missed deletes. The methods block.
 final class UnconvertedPeers: Sendable {
     /// The lifetime of a complete lookup, and the interval between reads of a holder's journal.
     private static let refreshTime = Duration.seconds(30)
@@ -41,7 +44,10 @@ final class UnconvertedPeers: Sendable {
         state = Mutex(State(locations: fixed ?? []))
     }
 
-    /// Returns the known shards on other servers; only a patient caller gets the silent servers.
+    /// Returns the known shards on other servers.
+    ///
+    /// A server counts as silent for a while after a slow call failed to reach it. The result omits
+    /// silent servers unless `isPatient` is set, which means that the caller can afford to wait.
     func locations(isPatient: Bool) -> [ShardLocation] {
         let now = environment.now
         return state.withLock { state in
@@ -159,7 +165,8 @@ final class UnconvertedPeers: Sendable {
         let due = answering.onePerServer.filter {
             (journals[$0.server]?.readAt).map { $0 <= now } ?? true
         }
-        // The journal of another encoding may list a file that was uploaded again later.
+        // The reply to a one-byte read tells when the holder's shards were encoded. That time must
+        // match, because the journal of another encoding may list a file that was uploaded again.
         let probes = ask(
             due.map { ($0.server, .shard($0.number, offset: 0, length: 1, key: 0)) },
             isPatient: false)

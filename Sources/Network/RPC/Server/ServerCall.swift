@@ -17,6 +17,7 @@ final class ServerCall: HTTP2Stream {
 
     // These values come from the request headers.
     private var isPost = false
+    /// Whether the content type is that of gRPC.
     private var isCall = false
     private var encoding = "identity"
     private var timeout: String?
@@ -30,6 +31,7 @@ final class ServerCall: HTTP2Stream {
     private var request: [UInt8]?
     /// Whether at least one complete message has arrived.
     private var hasMessage = false
+    /// The queue of messages for the handler, or `nil` unless the method streams its requests.
     private var inbox: Inbox?
     private var outbox: Outbox?
     private var task: Task<Void, Never>?
@@ -173,9 +175,14 @@ final class ServerCall: HTTP2Stream {
     }
 
     /// Charges a pending request to the memory budget, and starts a timeout if it is incomplete.
+    ///
+    /// After each socket read, the connection calls this method on the calls in its `unfinished`
+    /// list. A small request that arrives in one read therefore needs neither a charge nor a timer.
     func waitForRest() {
         guard !hasResponded, let connection else { return }
         if !hasInputEnded, inbox == nil, !hasCheckedCaller { admitEarly() }
+        // A request stream may be idle between messages, so its timeout applies only before the
+        // first message and within a message.
         let isWaiting = !hasInputEnded && (inbox == nil || incoming.hasBegun || !hasMessage)
         let bytes = (request?.count ?? 0) + (incoming.hasBegun ? incoming.count : 0)
         guard isWaiting || bytes > ServerCall.overhead else { return }
@@ -282,6 +289,7 @@ final class ServerCall: HTTP2Stream {
         }
     }
 
+    /// Reopens the flow-control window by `count` bytes that the inbox had withheld.
     private func release(_ count: Int) {
         super.consumed(count)
         session?.flush()

@@ -30,6 +30,8 @@ package struct DirectoryRoom: Sendable, Hashable {
             fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen,
             totalBytes: space.total)
         isNearlyFull = space.isNearlyFull
+        // `space.free` is 0 for a directory that has failed or is being drained, whatever
+        // `freeBytes` says, so such a directory does not lend its reserve.
         lendsReserve = space.free > 0
         reserve = space.reserve
     }
