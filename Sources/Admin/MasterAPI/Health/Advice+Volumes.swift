@@ -204,6 +204,11 @@ extension Advice {
             return
                 "An unlisted replica of volume \(ids) is in the way of the repair: keep or discard it first."
         }
+        let unwritable = volume.set.leftovers.filter(\.isUnwritable).map(\.server.url)
+        guard unwritable.isEmpty else {
+            return
+                "\(lack) Make the disk of \(unwritable.listed(5)) writable again, or add a server."
+        }
         return "\(lack) Add one. "
             + shared.offer("If you have no other, go on with the servers that are there")
             + ". Set \(setting) again when you have more."

@@ -60,8 +60,6 @@ struct UnwritableReplicas<Map: ClusterMap> {
     /// Returns whether a copy of the member would take writes.
     private func isWorthMoving(_ member: ObservedReplica) -> Bool {
         guard member.isUnwritable else { return false }
-        // A lone replica has to record on its disk that it is being moved.
-        guard set.members.count > 1 || canDelete(member) else { return false }
         return space(under: member)?.isOpen == false || set.members.contains { !$0.info.isReadOnly }
     }
 

@@ -37,6 +37,16 @@ import Testing
         }
     }
 
+    @Test func aLoneReplicaLeavesAReadOnlyDisk() {
+        World.play(racks: [2], seeds: 1...2, repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(0, on: [0])
+            OrdinaryEvent.diskTurnsReadOnly.begin(on: world.machines[0])
+            try world.run(for: 20 * second)
+            try world.put(0, in: id, on: 1)
+            try world.expect(world.health(of: id)?.isHealthy == true, "a healthy volume")
+        }
+    }
+
     @Test func twoFullDisksOfThreeExcludeNoMember() {
         World.play(racks: [3], seeds: 1...2) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])
