@@ -51,7 +51,7 @@ final class MergeLog {
         for time in shown...shown + 1 { leads[time] = max(leads[time] ?? 0, machine.clockOffset) }
     }
 
-    /// Notes a replica that a restart, a copy or a move has opened.
+    /// Notes a replica that a restart, a copy or a move has opened, or that has got a new base.
     func noteOpening(of volume: Volume, on server: Server) {
         guard let contents = server.contents(volume.id) else { return }
         openings[volume.id, default: []].append(

@@ -55,6 +55,12 @@ extension Server {
                 {
                     reply.digest = world.register.catalog[id]?.resumption?.digest
                 }
+                // A new base has the append times of its source, without the original ones.
+                if case .rebase(let rebase) = directive.action, rebase.target != nil,
+                    let volume = volumes[id]
+                {
+                    world.merges.noteOpening(of: volume, on: self)
+                }
                 reply.status = world.planted(reply.status, of: id, at: self)
                 world.tell("\(text): done, \(reply.files) files, \(reply.status.text)")
                 respond(.success(reply))
