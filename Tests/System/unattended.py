@@ -42,7 +42,7 @@ class Site(Cluster):
         self.cleanups.callback(self.disk.unmount)
         self.disk.mount_empty()
         self.victim = self.new_server(f"-dir={self.disk.directory}")
-        self.join(self.victim, self.server_of(200))
+        self.join(self.victim, self.server_of(600))
         (self.pair,) = self.grow("pair", "-replication=001", "-count=1")
         self.join(self.server_of(300))
         self.triples = self.grow("triple", "-replication=002", "-count=2")
@@ -50,7 +50,7 @@ class Site(Cluster):
             for key in range(0x100000, 0x100010):
                 check(self.change(f"{volume},{key:x}12345678", generator.randbytes(20000)), "an upload failed")
         self.run("volume encode -force -shards=4+2", self.triples[1])
-        self.join(self.server_of(600))
+        self.join(self.server_of(200))
         self.await_health()
         self.writer.start()
         time.sleep(3)
