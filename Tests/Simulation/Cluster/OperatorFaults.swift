@@ -56,6 +56,10 @@ struct OperatorFaults {
         guard let backup = machine.usableBackup, backup.masters.catalog.isEnabled else {
             return false
         }
+        // Real volume servers refuse masters from before a forced recovery, by their recovery number.
+        guard backup.masters.catalog.authority == world.register.catalog.authority else {
+            return false
+        }
         machine.restore(backup)
         world.restoreMasters(backup.masters, after: duration)
         machine.start(after: duration)
