@@ -1,9 +1,11 @@
 import Allocation
 import Model
+import Platform
 import ReplicaControl
 import Testing
 
 @testable import Cluster
+@testable import DiskSupport
 @testable import Needles
 
 /// The limits of what the leader does by itself, which random runs of ``UnattendedCluster`` do not check.
@@ -78,6 +80,8 @@ import Testing
         World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(30)) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])
             world.machines[0].stop()
+            // The machine was shut down in order, which syncs the names of its new files too.
+            try world.machines[0].disk.syncDirectory(world.machines[0].directory(of: id).path)
             try world.delete(0, in: id, on: 1)
             OrdinaryEvent.powerCut.begin(on: world.machines[2])
             try world.run(for: 60 * second)
@@ -95,7 +99,7 @@ import Testing
             try world.wait(for: "the thin replica's copy") { world.steps(of: id).contains("copy") }
             try world.expect(world.health(of: id)?.isHealthy == true, "no alarm")
             world.machines[0].crash()
-            try world.wait(for: "the leader to notice") { world.lookup(id).count < 2 }
+            try world.wait(for: "the leader to notice") { world.leader?.lookup(id).count == 1 }
             try world.expect(world.health(of: id)?.has(.underReplicated) == true, "an alarm")
         }
     }
