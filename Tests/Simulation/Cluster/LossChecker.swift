@@ -172,6 +172,9 @@ final class LossChecker {
         {
             return .faultAfterVerification
         }
+        if loss.replacement == nil, hasLostToDamagedVersion(loss, of: id) {
+            return .damageBesideFailedWrite
+        }
         // A delete has no record to save.
         var isSaved = true
         if case .file(let number) = loss.record.content {
@@ -192,6 +195,22 @@ final class LossChecker {
             return excuse
         }
         return excuse(for: loss.record, of: id, on: machine.diskNumber)
+    }
+
+    /// Returns whether a failed overwrite has replaced the change on every member, and was damaged there.
+    private func hasLostToDamagedVersion(_ loss: Ledger.Loss, of id: VolumeID) -> Bool {
+        guard let history = world.oracle.volumes[id], let members = history.row?.members,
+            !members.isEmpty, let damagedAt = history.keys[loss.key].damagedAt
+        else { return false }
+        let overwrites = world.oracle.operations.filter {
+            $0.volume == id && $0.key == loss.key && !$0.isDelete
+                && $0.began > loss.promise.change.ended && $0.began < damagedAt
+        }
+        return members.allSatisfy { member in
+            guard let disk = world.machine(with: member)?.diskNumber else { return false }
+            return ledger.record(loss.key, on: disk, of: id)?.content == .damaged
+                && overwrites.contains { $0.disks.contains(disk) }
+        }
     }
 
     /// Returns why the shards with the last copy of a file could be deleted.

@@ -293,6 +293,10 @@ final class UnevenCluster {
             try world.run(for: 500 * millisecond)
             drains = world.leader.map { DrainHealth.all($0.map, $0.scheduler, $0.conditions) } ?? []
         }
+        // A replica that is still opening after the interruption would look like one that the drain has lost.
+        try world.wait(for: "the replicas to open") {
+            running.allSatisfy { $0.server?.absences.values.contains(.opening) == false }
+        }
         let isSafe = drains.first?.isSafeToRemove == true
         world.coverage.count(isSafe ? "finished drains" : "stuck drains")
         try world.expect(
