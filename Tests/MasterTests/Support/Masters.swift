@@ -43,8 +43,8 @@ struct Masters {
 }
 
 /// Runs `body` with two masters.
-func withMasters(_ body: (Masters) async throws -> Void) async throws {
-    let masters = try await Masters()
+func withMasters(repairs: Bool = true, _ body: (Masters) async throws -> Void) async throws {
+    let masters = try await Masters { if !repairs { $0.repairAfterSeconds = 0 } }
     do {
         try await body(masters)
     } catch {

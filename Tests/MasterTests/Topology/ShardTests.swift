@@ -225,7 +225,8 @@ extension Encoding {
     }
 
     @Test(arguments: [0, 5]) func theDrainOfAMountPointCoversItsDisk(index: Int) async throws {
-        try await withMasters { masters in
+        // The empty directory looks like a new disk, whose repair would begin before the drain.
+        try await withMasters(repairs: false) { masters in
             let core = try await startEncoded(masters)
             core.disconnected(servers[index].id)
             // A job that spreads the shards would fill a free slot, and keep the drain running.
