@@ -60,18 +60,19 @@ let package = Package(
             "Commands/Program",
             [
                 "Access", "AdminClient", "AdminDocuments", "Allocation", "Backup", "Bytes",
-                "CRuntime", "ClusterClient", "ClusterCommands", "CommandSupport", "Flags",
-                "HTTPClient", "HTTPServer", "Images", "LMDB", "Log", "Master", "MasterAPI",
-                "MasterClient", "Metrics", "Mirror", "Model", "Needles", "PeerCalls", "Platform",
-                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "S3", "Security", "Sockets",
-                "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy", "WireMessages",
+                "CRuntime", "Cluster", "ClusterClient", "ClusterCommands", "CommandSupport",
+                "Flags", "HTTPClient", "HTTPServer", "Images", "LMDB", "Locks", "Log", "Master",
+                "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model", "Needles", "PeerCalls",
+                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "S3",
+                "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
+                "WireMessages",
             ]),
         library(
             "Commands/StorageCommands",
             [
                 "AdminClient", "Backup", "Bytes", "ClusterClient", "ClusterCommands",
-                "CommandSupport", "Flags", "HTTPClient", "Log", "Model", "Needles", "Platform",
-                "ReplicaControl", "Sockets", "VolumeCopy",
+                "CommandSupport", "Flags", "HTTPClient", "Locks", "Log", "Model", "Needles",
+                "Platform", "ReplicaControl", "Sockets", "VolumeCopy",
             ]),
         cold(
             "Commands/ClusterCommands",
@@ -83,7 +84,7 @@ let package = Package(
         cold(
             "Commands/CommandSupport",
             [
-                "AdminClient", "AdminDocuments", "ClusterClient", "Flags", "Log", "Model",
+                "AdminClient", "AdminDocuments", "ClusterClient", "Flags", "Locks", "Log", "Model",
                 "Platform", "ReplicaControl",
             ]),
 
@@ -92,14 +93,14 @@ let package = Package(
             "Admin/MasterAPI",
             [
                 "Access", "AdminDocuments", "Allocation", "Bytes", "Cluster", "ClusterClient",
-                "HTTPClient", "HTTPServer", "Log", "Master", "Metrics", "Model", "Pages",
+                "HTTPClient", "HTTPServer", "Locks", "Log", "Master", "Metrics", "Model", "Pages",
                 "PeerCalls", "Platform", "RPC", "Raft", "ReplicaControl", "Sockets",
             ]),
         library(
             "Admin/VolumeAPI",
             [
                 "Access", "Bytes", "ClusterClient", "Erasure", "HTTPClient", "HTTPServer", "Images",
-                "Log", "MasterClient", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
+                "Locks", "Log", "MasterClient", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
                 "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets", "Volume",
                 "VolumeCopy", "WireMessages",
             ]),
@@ -109,78 +110,85 @@ let package = Package(
             "Master",
             [
                 "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Log", "Metrics", "Model", "Pages", "PeerCalls", "Platform", "RPC",
-                "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
+                "HTTPServer", "Locks", "Log", "Metrics", "Model", "Pages", "PeerCalls", "Platform",
+                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Volume",
             [
                 "Access", "Bytes", "CGzip", "Digests", "Erasure", "HTTPClient", "HTTPServer",
-                "Images", "Log", "Metrics", "Model", "Needles", "Pages", "PeerCalls", "Platform",
-                "RPC", "ReplicaControl", "Replication", "Shards", "Sockets", "WireMessages",
+                "Images", "Locks", "Log", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
+                "WireMessages",
             ]),
         library(
             "Commands/Backup",
             [
-                "AdminClient", "AdminDocuments", "Bytes", "ClusterClient", "Log", "Metrics",
-                "Model", "Needles", "PeerCalls", "Platform", "RPC", "ReplicaControl", "VolumeCopy",
-                "WireMessages",
+                "AdminClient", "AdminDocuments", "Bytes", "ClusterClient", "Locks", "Log",
+                "Metrics", "Model", "Needles", "PeerCalls", "Platform", "RPC", "ReplicaControl",
+                "VolumeCopy", "WireMessages",
             ]),
         cold(
             "Clients/AdminClient",
             [
-                "AdminDocuments", "Allocation", "ClusterClient", "HTTPClient", "Model", "PeerCalls",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "AdminDocuments", "Allocation", "ClusterClient", "HTTPClient", "Locks", "Model",
+                "PeerCalls", "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Clients/VolumeCopy",
             [
-                "ClusterClient", "Erasure", "Log", "Model", "Needles", "PeerCalls", "Platform",
-                "RPC", "ReplicaControl", "WireMessages",
+                "ClusterClient", "Erasure", "Locks", "Log", "Model", "Needles", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "WireMessages",
             ]),
         library(
             "Clients/ClusterClient",
             [
-                "Access", "Bytes", "HTTPClient", "HTTPServer", "Log", "Model", "PeerCalls",
+                "Access", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "PeerCalls",
                 "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
             "Clients/MasterClient",
-            ["Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
+            ["Locks", "Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
-        library("Coordination/Mirror", ["Model", "ReplicaControl", "Replication"]),
-        library("Coordination/Cluster", ["Allocation", "Model", "Platform", "ReplicaControl"]),
+        library("Coordination/Mirror", ["Locks", "Model", "ReplicaControl", "Replication"]),
+        library(
+            "Coordination/Cluster", ["Allocation", "Locks", "Model", "Platform", "ReplicaControl"]),
         library(
             "Coordination/Shards",
             [
-                "Bytes", "Erasure", "Log", "Model", "Needles", "Platform", "ReplicaControl",
-                "Replication",
+                "Bytes", "Erasure", "Locks", "Log", "Model", "Needles", "Platform",
+                "ReplicaControl", "Replication",
             ]),
         library(
             "Coordination/Replication",
-            ["Bytes", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
+            ["Bytes", "Locks", "Log", "Model", "Needles", "Platform", "ReplicaControl"]),
         library("Coordination/Allocation", ["Model", "ReplicaControl"]),
         library(
             "Coordination/RaftNode",
-            ["Bytes", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
-        cold("RaftLog", ["LMDB", "Model", "Platform", "Raft"]),
+            ["Bytes", "Locks", "Log", "Model", "Platform", "Raft", "RaftLog", "Sockets"]),
+        cold("RaftLog", ["LMDB", "Locks", "Model", "Platform", "Raft"]),
         library("Coordination/Raft", ["Model"]),
 
         // MARK: Network
         confined(
-            "Protocol/PeerCalls", ["Model", "RPC", "ReplicaControl", "Sockets", "WireMessages"]),
+            "Protocol/PeerCalls",
+            ["Locks", "Model", "RPC", "ReplicaControl", "Sockets", "WireMessages"]),
         confined(
             "Network/RPC",
-            ["Access", "Bytes", "CNGHTTP2", "Log", "Model", "Sockets", "WireMessages"]),
+            ["Access", "Bytes", "CNGHTTP2", "Locks", "Log", "Model", "Sockets", "WireMessages"]),
         library(
             "Network/S3",
-            ["Bytes", "Digests", "HTTPClient", "HTTPServer", "Model", "Platform", "Sockets"]),
+            [
+                "Bytes", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model", "Platform",
+                "Sockets",
+            ]),
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         confined(
-            "Network/HTTPServer", ["Bytes", "Log", "Metrics", "Model", "Platform", "Sockets"]),
-        library("Network/Access", ["Digests", "Platform", "Sockets"]),
-        confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Platform"]),
+            "Network/HTTPServer",
+            ["Bytes", "Locks", "Log", "Metrics", "Model", "Platform", "Sockets"]),
+        library("Network/Access", ["Digests", "Locks", "Platform", "Sockets"]),
+        confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Locks", "Platform"]),
         cold("Protocol/AdminDocuments", ["Model", "ReplicaControl"]),
         library("Protocol/ReplicaControl", ["Model"]),
         .target(
@@ -188,23 +196,26 @@ let package = Package(
             swiftSettings: strict),
 
         // MARK: Storage
-        library("Needles", ["Bytes", "CGzip", "LMDB", "Log", "Metrics", "Model", "Platform"]),
-        library("Support/Erasure", ["CISAL", "Model", "Platform"]),
-        library("Support/LMDB", ["CLMDB", "CPosix"]),
+        library(
+            "Needles", ["Bytes", "CGzip", "LMDB", "Locks", "Log", "Metrics", "Model", "Platform"]),
+        library("Support/Erasure", ["CISAL", "Locks", "Model", "Platform"]),
+        library("Support/LMDB", ["CLMDB", "CPosix", "Locks"]),
 
         // MARK: Support
-        library("Support/Images", ["Bytes", "CImages", "Log", "Metrics", "Model", "Platform"]),
-        cold("Support/Pages", ["Digests", "Log", "Model"]),
-        library("Support/Security", ["Flags", "Model", "Platform"]),
+        library(
+            "Support/Images", ["Bytes", "CImages", "Locks", "Log", "Metrics", "Model", "Platform"]),
+        cold("Support/Pages", ["Digests", "Locks", "Log", "Model"]),
+        library("Support/Security", ["Flags", "Locks", "Model", "Platform"]),
         cold("Support/Flags", ["Model"]),
-        library("Support/Digests", ["COpenSSL"]),
-        library("Support/Log", ["Platform"]),
-        library("Support/Metrics", []),
+        library("Support/Digests", ["COpenSSL", "Locks"]),
+        library("Support/Log", ["Locks", "Platform"]),
+        library("Support/Metrics", ["Locks"]),
         library("Support/Model", []),
         .target(
             name: "Bytes", path: "Sources/Support/Bytes",
             swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
-        library("Support/Platform", ["CPosix"]),
+        library("Support/Platform", ["CPosix", "Locks"]),
+        library("Support/Locks", ["CPosix"]),
 
         // MARK: C libraries
         .target(name: "CGzip", path: "Sources/C/CGzip", linkerSettings: [.linkedLibrary("z")]),
@@ -228,17 +239,17 @@ let package = Package(
         tests(
             "BackupTests",
             [
-                "AdminClient", "AdminDocuments", "Backup", "Bytes", "ClusterClient", "Log", "Model",
-                "Needles", "Platform", "ReplicaControl", "TestSupport", "VolumeCopy",
+                "AdminClient", "AdminDocuments", "Backup", "Bytes", "ClusterClient", "Locks", "Log",
+                "Model", "Needles", "Platform", "ReplicaControl", "TestSupport", "VolumeCopy",
                 "WireMessages",
             ]),
         tests("BytesTests", ["Bytes", "TestSupport"]),
         .testTarget(
             name: "ClusterSimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Log", "Master",
-                "MasterClient", "MasterSupport", "Mirror", "Model", "Needles", "PeerCalls",
-                "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
+                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Locks", "Log",
+                "Master", "MasterClient", "MasterSupport", "Mirror", "Model", "Needles",
+                "PeerCalls", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
                 "WireMessages",
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests(
@@ -247,7 +258,7 @@ let package = Package(
         tests(
             "ErasureTests",
             [
-                "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
+                "Bytes", "DiskSupport", "Erasure", "Locks", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("FlagsTests", ["Flags"]),
@@ -255,70 +266,75 @@ let package = Package(
             "FuzzTests",
             [
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
-                "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication", "Shards",
-                "TestSupport", "Volume", "WireMessages",
+                "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication",
+                "Shards", "TestSupport", "Volume", "WireMessages",
             ]),
-        tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Log", "Sockets"]),
-        tests("HTTPServerTests", ["Bytes", "HTTPServer", "Log", "Platform", "Sockets"]),
-        tests("ImagesTests", ["Bytes", "Images", "Log", "Model", "TestSupport"]),
-        tests("LMDBTests", ["LMDB", "TestSupport"]),
-        tests("LogTests", ["Log"]),
+        tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
+        tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),
+        tests("ImagesTests", ["Bytes", "Images", "Locks", "Log", "Model", "TestSupport"]),
+        tests("LMDBTests", ["LMDB", "Locks", "TestSupport"]),
+        tests("LogTests", ["Locks", "Log"]),
         tests(
             "MasterTests",
             [
                 "Access", "Allocation", "Bytes", "CatalogSupport", "Cluster", "ClusterClient",
-                "HTTPClient",
-                "HTTPServer", "Log", "Master", "MasterAPI", "MasterClient", "Model", "Pages",
-                "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
-                "Sockets", "TestSupport", "WireMessages",
+                "HTTPClient", "HTTPServer", "Locks", "Log", "Master", "MasterAPI", "MasterClient",
+                "Model", "Pages", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
+                "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
             ]),
         tests("MetricsTests", ["Metrics"]),
         tests("MirrorTests", ["Mirror", "Model", "ReplicaControl"]),
         tests("ModelTests", ["Model"]),
         tests(
             "NeedlesTests",
-            ["Bytes", "DiskSupport", "LMDB", "Log", "Model", "Needles", "Platform", "TestSupport"]),
+            [
+                "Bytes", "DiskSupport", "LMDB", "Locks", "Log", "Model", "Needles", "Platform",
+                "TestSupport",
+            ]),
         tests("PagesTests", ["Digests", "Log", "Pages"]),
-        tests("PlatformTests", ["Platform", "TestSupport"]),
+        tests("PlatformTests", ["Locks", "Platform", "TestSupport"]),
         tests(
             "ProcessTests",
             [
                 "AdminDocuments", "Bytes", "ClusterCommands", "CommandSupport", "Flags",
-                "HTTPServer", "Log", "Model", "PeerCalls", "Platform", "Program", "RPC",
+                "HTTPServer", "Locks", "Log", "Model", "PeerCalls", "Platform", "Program", "RPC",
                 "ReplicaControl", "Security", "Sockets", "TestSupport", "WireMessages",
             ]),
         tests(
             "RPCTests",
             [
-                "Access", "Bytes", "CNGHTTP2", "Log", "MasterClient", "Model", "PeerCalls", "RPC",
-                "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
+                "Access", "Bytes", "CNGHTTP2", "Locks", "Log", "MasterClient", "Model", "PeerCalls",
+                "RPC", "ReplicaControl", "Sockets", "TestSupport", "WireMessages",
             ]),
-        tests("RaftLogTests", ["LMDB", "Platform", "Raft", "RaftLog", "TestSupport"]),
+        tests("RaftLogTests", ["LMDB", "Locks", "Platform", "Raft", "RaftLog", "TestSupport"]),
         tests(
             "RaftNodeTests",
-            ["Bytes", "Log", "Model", "Raft", "RaftLog", "RaftNode", "Sockets", "TestSupport"]),
+            [
+                "Bytes", "Locks", "Log", "Model", "Raft", "RaftLog", "RaftNode", "Sockets",
+                "TestSupport",
+            ]),
         tests("RaftTests", ["Model", "Raft", "RaftSupport"]),
         tests("ReplicaControlTests", ["Model", "ReplicaControl"]),
         tests(
             "ReplicationTests",
             [
-                "Bytes", "DiskSupport", "Erasure", "Log", "Model", "Needles", "Platform",
+                "Bytes", "DiskSupport", "Erasure", "Locks", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
         tests("S3Tests", ["Model", "S3"]),
-        tests("SecurityTests", ["Security", "TestSupport"]),
+        tests("SecurityTests", ["Locks", "Security", "TestSupport"]),
         .testTarget(
             name: "SimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "DiskSupport", "Log", "Model", "Needles", "Platform", "Raft",
-                "RaftSupport", "TestSupport",
+                "Allocation", "Bytes", "DiskSupport", "Locks", "Log", "Model", "Needles",
+                "Platform", "Raft", "RaftSupport", "TestSupport",
             ], path: "Tests/Simulation", exclude: ["Cluster", "Years"], swiftSettings: strict),
-        tests("SocketsTests", ["Bytes", "Platform", "Sockets", "TestSupport"]),
+        tests("SocketsTests", ["Bytes", "Locks", "Platform", "Sockets", "TestSupport"]),
         tests(
             "VolumeTests",
             [
-                "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Log",
-                "MasterClient", "Model", "Needles", "PeerCalls", "Platform", "RPC",
+                "Access", "Bytes", "ClusterClient", "Digests", "HTTPClient", "HTTPServer", "Locks",
+                "Log", "MasterClient", "Model", "Needles", "PeerCalls", "Platform", "RPC",
                 "ReplicaControl", "Replication", "Shards", "Sockets", "TestSupport", "Volume",
                 "VolumeAPI", "VolumeCopy", "WireMessages",
             ]),
@@ -326,8 +342,8 @@ let package = Package(
             "WeedTests",
             [
                 "Access", "AdminClient", "AdminDocuments", "Bytes", "ClusterClient",
-                "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Log", "Model", "Pages",
-                "Platform", "Program", "RPC", "Raft", "S3", "Security", "Sockets",
+                "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Locks", "Log", "Model",
+                "Pages", "Platform", "Program", "RPC", "Raft", "S3", "Security", "Sockets",
                 "StorageCommands", "TestSupport", "Volume",
             ]),
         .testTarget(
@@ -336,14 +352,14 @@ let package = Package(
         .testTarget(
             name: "YearsSimulationTests",
             dependencies: [
-                "Allocation", "Cluster", "Master", "MasterSupport", "Model", "Platform",
+                "Allocation", "Cluster", "Locks", "Master", "MasterSupport", "Model", "Platform",
                 "ReplicaControl", "TestSupport",
             ], path: "Tests/Simulation/Years", swiftSettings: strict),
         .target(
             name: "CatalogSupport", dependencies: ["Allocation", "Model"],
             path: "Tests/Support/CatalogSupport", swiftSettings: strict),
         .target(
-            name: "DiskSupport", dependencies: ["Model", "Needles", "Platform"],
+            name: "DiskSupport", dependencies: ["Locks", "Model", "Needles", "Platform"],
             path: "Tests/Support/DiskSupport",
             swiftSettings: strict),
         .target(
@@ -354,7 +370,8 @@ let package = Package(
             name: "RaftSupport", dependencies: ["Raft"], path: "Tests/Support/RaftSupport",
             swiftSettings: strict),
         .target(
-            name: "TestSupport", dependencies: ["CSerialTesting", "Digests", "Model", "Platform"],
+            name: "TestSupport",
+            dependencies: ["CSerialTesting", "Digests", "Locks", "Model", "Platform"],
             path: "Tests/Support/TestSupport", swiftSettings: strict),
         .target(name: "CSerialTesting", path: "Tests/Support/CSerialTesting"),
     ],

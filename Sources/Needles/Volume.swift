@@ -3,7 +3,7 @@ import Log
 import Metrics
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 /// When a write becomes durable, relative to its acknowledgement.
 public enum SyncMode: Sendable, Equatable {

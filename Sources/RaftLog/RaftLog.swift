@@ -2,7 +2,7 @@ public import Raft
 import Glibc
 import LMDB
 import Platform
-import Synchronization
+import Locks
 
 /// A master's durable log, votes, snapshot and identity in one directory, `<mdir>/raft/`.
 ///

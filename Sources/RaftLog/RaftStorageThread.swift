@@ -1,6 +1,6 @@
 public import Raft
 import Platform
-import Synchronization
+import Locks
 
 /// The thread that writes the Raft log, committing the queued batches together.
 ///

@@ -2,7 +2,7 @@ import ClusterClient
 import Model
 import Needles
 import Platform
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

@@ -1,5 +1,5 @@
 import ClusterClient
-import Synchronization
+import Locks
 
 /// A defect in what a backup relies on, which the sequences have to notice.
 enum PlantedBug: String, CaseIterable {

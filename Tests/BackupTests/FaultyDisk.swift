@@ -1,7 +1,7 @@
 import Backup
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// What a disk has not made durable, across the commands that have used it.
 final class PageCache: Sendable {

@@ -1,7 +1,7 @@
 import Log
 import Model
 import Needles
-import Synchronization
+import Locks
 import TestSupport
 
 /// A cluster in one process: the storage engine holds the volumes, and a table stands for the leader's catalog.

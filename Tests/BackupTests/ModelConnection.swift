@@ -5,7 +5,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 import VolumeCopy
 import WireMessages
 

@@ -3,7 +3,7 @@ import HTTPClient
 import HTTPServer
 import Log
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @Suite("Requests to other servers")

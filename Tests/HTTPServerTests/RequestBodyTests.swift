@@ -1,7 +1,7 @@
 import Bytes
 import HTTPServer
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 /// Notes what a body's sink is told.

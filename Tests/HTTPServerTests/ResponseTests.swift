@@ -2,7 +2,7 @@ import Bytes
 import Glibc
 import HTTPServer
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 /// Makes so many pieces of so many bytes, counts up what was asked for.

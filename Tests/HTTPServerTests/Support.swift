@@ -4,7 +4,7 @@ import Glibc
 import HTTPServer
 import Log
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 /// Runs every test of a suite on a thread of its own.

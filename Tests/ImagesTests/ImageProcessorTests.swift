@@ -2,7 +2,7 @@ import Bytes
 import Glibc
 import Log
 import Model
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

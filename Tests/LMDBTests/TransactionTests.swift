@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 import LMDB
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

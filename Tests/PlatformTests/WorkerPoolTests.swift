@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 import Testing
 
 // Glibc's module leaves this GNU extension out.

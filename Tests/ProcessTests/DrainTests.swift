@@ -2,7 +2,7 @@ import Bytes
 import HTTPServer
 import Log
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @testable import ClusterCommands

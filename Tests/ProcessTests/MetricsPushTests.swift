@@ -3,7 +3,7 @@ import Foundation
 import HTTPServer
 import Log
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 extension BlackBox {

@@ -3,7 +3,7 @@ import PeerCalls
 import RPC
 import ReplicaControl
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import WireMessages
 

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import WireMessages
 

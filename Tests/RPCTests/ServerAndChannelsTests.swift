@@ -3,7 +3,7 @@ import Bytes
 import Glibc
 import Model
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

@@ -1,6 +1,6 @@
 import Glibc
 import RaftLog
-import Synchronization
+import Locks
 import Testing
 
 /// What was in the directories below one when they were synced last.

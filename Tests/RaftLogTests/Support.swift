@@ -4,7 +4,7 @@ import Foundation
 import Glibc
 import LMDB
 import RaftLog
-import Synchronization
+import Locks
 import Testing
 
 /// A master's directory of its own for one test, removed with it.

@@ -1,6 +1,6 @@
 import Raft
 import RaftNode
-import Synchronization
+import Locks
 import Testing
 
 @Suite(.serialized) struct ClusterTests {

@@ -4,7 +4,7 @@ import Log
 import Raft
 import RaftLog
 import Sockets
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

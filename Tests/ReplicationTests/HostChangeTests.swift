@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

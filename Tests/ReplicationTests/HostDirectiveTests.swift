@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 
 @testable import Replication

@@ -3,7 +3,7 @@ import Log
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 import TestSupport
 
 @testable import DiskSupport

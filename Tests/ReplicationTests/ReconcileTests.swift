@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

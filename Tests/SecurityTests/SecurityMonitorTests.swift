@@ -1,5 +1,5 @@
 import Security
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

@@ -1,5 +1,5 @@
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct HostTableTests {

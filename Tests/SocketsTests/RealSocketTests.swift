@@ -2,7 +2,7 @@ import Bytes
 import Dispatch
 import Glibc
 import Platform
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

@@ -1,7 +1,7 @@
 @testable import ClusterClient
 import Log
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @testable import CommandSupport

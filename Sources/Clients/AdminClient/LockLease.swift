@@ -1,5 +1,5 @@
 import ClusterClient
-import Synchronization
+import Locks
 
 /// Keeps the lease of the admin lock alive during some work, and cancels the work if it is lost.
 final class LockLease<Token: Sendable>: Sendable {

@@ -1,5 +1,5 @@
 import Dispatch
-import Synchronization
+import Locks
 
 /// Runs asynchronous code from a synchronous command.
 package enum Work {

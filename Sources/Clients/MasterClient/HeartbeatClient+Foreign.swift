@@ -2,7 +2,7 @@ import PeerCalls
 import RPC
 import Log
 public import Model
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

@@ -2,7 +2,7 @@ import PeerCalls
 import RPC
 import Log
 import Model
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

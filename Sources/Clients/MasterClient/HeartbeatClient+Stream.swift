@@ -1,7 +1,7 @@
 import PeerCalls
 import RPC
 import Model
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

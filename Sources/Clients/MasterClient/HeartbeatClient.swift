@@ -2,7 +2,7 @@ public import PeerCalls
 import RPC
 public import Log
 public import Model
-import Synchronization
+import Locks
 public import ReplicaControl
 
 /// The settings of a ``HeartbeatClient``.

@@ -1,7 +1,7 @@
 import RPC
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Caches the IP addresses of the servers that have the other replicas of this server's volumes.
 ///

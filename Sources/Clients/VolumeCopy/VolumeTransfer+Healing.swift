@@ -4,7 +4,7 @@ package import Model
 import Needles
 import PeerCalls
 import RPC
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

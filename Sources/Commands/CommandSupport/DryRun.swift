@@ -4,7 +4,7 @@ import Log
 package import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// A command that changes data, and can report the changes without making them.
 package protocol Previewable: Runnable {

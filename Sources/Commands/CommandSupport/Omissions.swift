@@ -1,6 +1,6 @@
 package import AdminClient
 import ClusterClient
-import Synchronization
+import Locks
 
 /// The volumes that the running command was asked to cover, and had to leave out.
 ///

@@ -3,7 +3,7 @@ import ClusterClient
 import Log
 package import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Collects a command's per-volume results, and prints them as they arrive or as JSON at the end.
 package final class Outcomes: Sendable {

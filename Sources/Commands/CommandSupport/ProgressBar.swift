@@ -1,7 +1,7 @@
 package import ClusterClient
 import Dispatch
 import Model
-import Synchronization
+import Locks
 
 /// A progress line on standard error: amount done, rate and time left.
 ///

@@ -1,5 +1,5 @@
 package import Platform
-import Synchronization
+import Locks
 
 /// Reads settings files, which may be pipes or other files that report no length.
 package enum SettingsText {

@@ -2,7 +2,7 @@ import ClusterClient
 import Glibc
 package import Log
 import Platform
-import Synchronization
+import Locks
 
 /// Unbuffered output to standard output and standard error.
 package enum Terminal {

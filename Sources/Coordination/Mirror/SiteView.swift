@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// A leader's overview, with the times on the mirror's clock at which it was asked for and
 /// received.

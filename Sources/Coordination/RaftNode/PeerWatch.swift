@@ -1,6 +1,6 @@
 import Platform
 import Raft
-import Synchronization
+import Locks
 
 /// The state about other masters that ``Driver`` shares with other threads.
 final class PeerWatch: Sendable {

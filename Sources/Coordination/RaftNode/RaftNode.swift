@@ -4,7 +4,7 @@ import Platform
 public import Raft
 import RaftLog
 public import Sockets
-import Synchronization
+import Locks
 
 /// A Raft node that replicates `State`, with its log and its connections to other masters.
 ///

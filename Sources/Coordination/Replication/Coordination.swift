@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Coordinates one client change (a write or delete) across all members, including its retries.
 ///

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Identifies a needle by volume and key, ignoring its cookie.
 struct KeyRef: Hashable, Sendable {
@@ -15,12 +15,12 @@ final class KeyQueues: Sendable {
     /// The maximum number of changes that wait for one key.
     static let limit = 1024
 
-    private let waiting = Mutex<[KeyRef: [@Sendable () -> Void]]>([:])
+    private let waiting = Striped<[KeyRef: [@Sendable () -> Void]]>([:])
 
     /// Locks a key and calls `start`, now or after the earlier changes; returns `false` if the
     /// queue is full.
     func enter(_ ref: KeyRef, _ start: @escaping @Sendable () -> Void) -> Bool {
-        let ahead = waiting.withLock { waiting -> Int in
+        let ahead = waiting.withLock(for: ref.key) { waiting -> Int in
             guard let index = waiting.index(forKey: ref) else {
                 waiting[ref] = []
                 return 0
@@ -33,14 +33,14 @@ final class KeyQueues: Sendable {
         return ahead <= KeyQueues.limit
     }
 
-    func contains(_ ref: KeyRef) -> Bool { waiting.withLock { $0[ref] != nil } }
+    func contains(_ ref: KeyRef) -> Bool { waiting.withLock(for: ref.key) { $0[ref] != nil } }
 
     /// Unlocks a key.
     ///
     /// The next change starts asynchronously, because a run of immediate failures would overflow
     /// the stack.
     func leave(_ ref: KeyRef, _ environment: any ReplicaEnvironment) {
-        let next = waiting.withLock { waiting -> (@Sendable () -> Void)? in
+        let next = waiting.withLock(for: ref.key) { waiting -> (@Sendable () -> Void)? in
             guard var queue = waiting.removeValue(forKey: ref), !queue.isEmpty else { return nil }
             let next = queue.removeFirst()
             waiting[ref] = queue

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Tracks the peers to which this server cannot replicate, so that heartbeats can report them.
 ///

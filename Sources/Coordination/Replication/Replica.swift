@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// The replication state of one open volume: which changes it admits, and how many are in flight.
 ///

@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// The audit: a read-only comparison of members that are active or fenced.
 ///

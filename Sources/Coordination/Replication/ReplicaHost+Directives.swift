@@ -1,7 +1,7 @@
 import Model
 import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Handles the leader's directives and the queries of other replicas.
 extension ReplicaHost {

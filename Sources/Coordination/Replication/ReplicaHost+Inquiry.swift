@@ -1,6 +1,6 @@
 package import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Queries about a replica's state; the results are snapshots, and grant no permission to write.
 extension ReplicaHost {

@@ -1,6 +1,6 @@
 package import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// A replica's own view of its membership, which limits what admin tools may do to it.
 package enum ReplicaRole: Sendable, Hashable {

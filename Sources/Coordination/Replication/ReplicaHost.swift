@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Runs the replication protocol on one volume server: client changes (writes and deletes), the
 /// leader's directives, and reads between replicas.
@@ -39,6 +39,8 @@ package final class ReplicaHost: Sendable {
     /// Serializes the version check and disk write of each key.
     private let applying = KeyQueues()
     private let table: Mutex<Table>
+    /// The table's replicas again, which requests look up without its lock.
+    private let served = Striped<[VolumeID: Replica]>([:])
     private let hasLeftCluster = Atomic(false)
     private let isStopping = Atomic(false)
 
@@ -419,7 +421,7 @@ package final class ReplicaHost: Sendable {
     /// Returns the replication state of a volume, creating it if needed, or `nil` if the volume was
     /// closed.
     func replica(_ volume: Volume) -> Replica? {
-        if let known = table.withLock({ $0.replicas[volume.id] }), known.volume === volume {
+        if let known = served.withLock(for: volume.id, { $0[volume.id] }), known.volume === volume {
             return known
         }
         guard environment.volume(volume.id) === volume else { return nil }
@@ -430,6 +432,7 @@ package final class ReplicaHost: Sendable {
             if let known, known.volume === volume { return (known, nil) }
             let replica = Replica(volume, openID: openID, masters: table.masters, now: now)
             table.replicas[volume.id] = replica
+            served.withLock(for: volume.id) { $0[volume.id] = replica }
             return (replica, known)
         }
         replaced.map(retire)
@@ -443,7 +446,11 @@ package final class ReplicaHost: Sendable {
         guard let known = table.withLock({ $0.replicas[id] }),
             environment.volume(id) !== known.volume
         else { return }
-        table.withLock { if $0.replicas[id] === known { $0.replicas[id] = nil } }
+        table.withLock { table in
+            guard table.replicas[id] === known else { return }
+            table.replicas[id] = nil
+            served.withLock(for: id) { $0[id] = nil }
+        }
         retire(known)
     }
 

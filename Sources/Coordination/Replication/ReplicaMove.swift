@@ -1,7 +1,7 @@
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Carries out a `moveToDirectory` directive.
 ///

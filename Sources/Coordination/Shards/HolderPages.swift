@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// The state that all reads from shards on one server share.
 final class ShardAccess: Sendable {

@@ -4,7 +4,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Writes a shard under a temporary name, and installs it once it is whole, checked and synced.
 final class IncomingShard: ShardSink {

@@ -2,7 +2,7 @@ import Erasure
 import Model
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Reads a base, the encoded part of a volume's data file, from its shards, and decides how hard to
 /// try before a read fails.

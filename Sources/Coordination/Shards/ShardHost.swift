@@ -5,7 +5,7 @@ package import Model
 package import Needles
 package import Platform
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// The totals of a ``ShardHost`` since its server started.
 package struct ShardCounters: Sendable, Equatable {

@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Chooses the directories of incoming shards, and limits their number.
 final class ShardIntake: Sendable {

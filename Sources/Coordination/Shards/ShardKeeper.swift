@@ -1,7 +1,7 @@
 import Erasure
 import Log
 import Platform
-import Synchronization
+import Locks
 
 /// Keeps a ``ShardStore`` in agreement with the files of one directory, and saves their marks.
 ///

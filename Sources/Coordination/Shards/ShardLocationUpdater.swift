@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// The last known locations of the shards of one encoding.
 final class KnownLocations: Sendable {

@@ -1,6 +1,6 @@
 import Needles
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Reports the progress of one operation, keeps it within the maintenance rate, and stops it.
 final class ShardProgress: Sendable {

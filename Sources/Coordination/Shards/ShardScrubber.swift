@@ -2,7 +2,7 @@ import Erasure
 import Log
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Verifies every shard of one directory within each period, on the schedule that volumes have.
 ///

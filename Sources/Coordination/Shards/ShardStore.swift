@@ -5,7 +5,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Reads, installs and removes the shard files of a server, and records what is found about them.
 final class ShardStore: Sendable {

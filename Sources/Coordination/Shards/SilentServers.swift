@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Remembers the servers that missed a deadline, so that only an occasional read waits for them.
 final class SilentServers: Sendable {

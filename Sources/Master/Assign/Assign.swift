@@ -4,7 +4,7 @@ import Metrics
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// A client's request for new file ids.
 struct AssignRequest: Sendable {

@@ -3,7 +3,7 @@ import Metrics
 package import Model
 import Raft
 import Sockets
-import Synchronization
+import Locks
 
 /// A snapshot of what this master knows about all masters.
 package struct MastersView: Sendable {

@@ -1,6 +1,6 @@
 import Allocation
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Group commit for the catalog: changes that arrive while a Raft entry is in flight are batched
 /// into the next one.

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Batches concurrent directives into one message per server; long-running directives go alone.
 ///

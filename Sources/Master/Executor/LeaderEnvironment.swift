@@ -4,7 +4,7 @@ import Log
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Connects the jobs of one scheduler to the master's state, Raft, and the volume servers.
 final class LeaderEnvironment: ClusterEnvironment {

@@ -3,7 +3,7 @@ import Cluster
 import Log
 package import Model
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Runs API requests for vacuums, collection deletions and replica changes as jobs.
 extension MasterCore {

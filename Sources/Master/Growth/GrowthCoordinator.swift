@@ -1,7 +1,7 @@
 import Allocation
 import Log
 import Model
-import Synchronization
+import Locks
 
 /// Creates volumes for assigns that find no writable one, and lets those assigns wait for them.
 ///

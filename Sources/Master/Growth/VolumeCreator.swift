@@ -5,7 +5,7 @@ import Metrics
 import Model
 import Raft
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// The result of executing a ``GrowthPlan``.
 package struct GrowthReport: Sendable {

@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Writes the locations of volumes as JSON.
 package struct LocationLookup {

@@ -5,7 +5,7 @@ import HTTPServer
 import Model
 import Pages
 import Bytes
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// The result of a volume lookup.

@@ -3,7 +3,7 @@ import Cluster
 import Log
 import Metrics
 package import Model
-import Synchronization
+import Locks
 import ReplicaControl
 
 extension MasterCore {

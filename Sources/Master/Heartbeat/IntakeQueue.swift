@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Serializes the decoding and applying of long heartbeats.
 ///

@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-import Synchronization
+import Locks
 
 /// A connected server whose id, directory or address a newer heartbeat stream claims.
 ///

@@ -3,7 +3,7 @@ import Log
 import Model
 import Platform
 import Raft
-import Synchronization
+import Locks
 
 /// Prevents the reuse of volume ids that this cluster did not allocate.
 ///

@@ -5,7 +5,7 @@ import Platform
 import RPC
 import Raft
 package import ReplicaControl
-import Synchronization
+import Locks
 import WireMessages
 
 /// What the leader learns by polling its followers, because Raft messages carry no such status.

@@ -3,7 +3,7 @@ import Log
 import Model
 import Platform
 import Raft
-import Synchronization
+import Locks
 
 /// Starts and ends this master's periods as leader (``LeaderTerm``) as the Raft status changes.
 extension MasterCore {

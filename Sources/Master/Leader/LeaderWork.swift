@@ -3,7 +3,7 @@ package import Cluster
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// The background tasks that run for the duration of a leader term.
 extension MasterCore {

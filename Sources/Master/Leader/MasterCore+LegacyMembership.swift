@@ -1,7 +1,7 @@
 package import Allocation
 import Cluster
 import Model
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// Maintains ``LegacyMembership``, a table in the Raft state that predates the catalog.

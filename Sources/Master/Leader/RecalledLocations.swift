@@ -1,6 +1,6 @@
 import Model
 import Raft
-import Synchronization
+import Locks
 
 /// Fills the cache of volume locations (``LastKnownLocations``) from other masters.
 ///

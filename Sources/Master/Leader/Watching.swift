@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Manages the subscriptions of watchers: filers, gateways and tools that follow volume locations.
 extension MasterCore {

@@ -1,5 +1,5 @@
 import RPC
-import Synchronization
+import Locks
 
 /// The reason why a listing was refused or aborted.
 package enum ListingError: Error, Equatable, CustomStringConvertible, RPCErrorConvertible {

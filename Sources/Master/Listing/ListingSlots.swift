@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The limits on listings, each of which keeps a snapshot of the topology while it is read.
 package struct ListingLimits: Sendable {

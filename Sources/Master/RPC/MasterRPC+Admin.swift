@@ -3,7 +3,7 @@ import Cluster
 import Model
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 import WireMessages
 
 /// Serves the gRPC calls of admin tools.

@@ -1,6 +1,6 @@
 import Model
 import RPC
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

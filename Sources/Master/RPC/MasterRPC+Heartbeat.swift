@@ -4,7 +4,7 @@ import Log
 import Model
 import PeerCalls
 import RPC
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

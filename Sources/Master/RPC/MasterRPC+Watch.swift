@@ -1,6 +1,6 @@
 import Model
 import RPC
-import Synchronization
+import Locks
 import WireMessages
 
 /// Serves the subscriptions through which filers, tools and other masters follow volume locations.

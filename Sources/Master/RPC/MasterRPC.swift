@@ -5,7 +5,7 @@ import PeerCalls
 import Platform
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 import WireMessages
 
 /// A master's gRPC service, `master_pb.Seaweed`.

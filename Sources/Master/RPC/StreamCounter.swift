@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Limits the open gRPC streams of volume servers and clients, and numbers the heartbeat streams.
 final class StreamCounter: Sendable {

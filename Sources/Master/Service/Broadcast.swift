@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A condition variable for tasks: a notification resumes every waiter.
 package final class Broadcast: Sendable {

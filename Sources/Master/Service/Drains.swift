@@ -2,7 +2,7 @@ import Allocation
 package import Cluster
 import Model
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// The start time and total work of a drain, against which its progress is measured.
 ///

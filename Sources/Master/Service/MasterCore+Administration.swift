@@ -6,7 +6,7 @@ package import Metrics
 package import Model
 package import Raft
 import ReplicaControl
-import Synchronization
+import Locks
 
 // The snapshots and operations through which `MasterAPI` uses a master, without access to its lock
 // or its consensus.

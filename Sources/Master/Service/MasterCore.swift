@@ -6,7 +6,7 @@ package import Pages
 package import Platform
 import Raft
 import Sockets
-import Synchronization
+import Locks
 
 /// The master's state and logic, which the HTTP and gRPC handlers share.
 package final class MasterCore: Sendable {

@@ -9,7 +9,7 @@ import Raft
 import RaftLog
 import RaftNode
 package import Sockets
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// A running master server.

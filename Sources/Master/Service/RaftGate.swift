@@ -2,7 +2,7 @@ import Access
 import Model
 import Raft
 import Sockets
-import Synchronization
+import Locks
 
 /// Decides which hosts may open a Raft connection, and thereby send any Raft message.
 ///

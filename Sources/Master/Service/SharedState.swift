@@ -2,7 +2,7 @@ import Cluster
 import Model
 import Platform
 import Raft
-import Synchronization
+import Locks
 
 /// The master's in-memory state, from which it serves requests.
 struct MasterShared {

@@ -5,7 +5,7 @@ import Model
 import PeerCalls
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Gives a ``SiteKeeper`` what it needs from its master: ids, the stored note, and the creation of
 /// volumes.

@@ -3,7 +3,7 @@ import Cluster
 import Model
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// A cache of the volume locations that a leader last announced to its subscribers.
 ///

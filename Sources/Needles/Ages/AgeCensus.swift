@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Rebuilds the ``FileAges`` of a volume whose index comes from SeaweedFS or an earlier release.
 ///

@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Runs the ``AgeCensus`` for the volumes of one directory that need it, one volume at a time.
 final class CensusQueue: Sendable {

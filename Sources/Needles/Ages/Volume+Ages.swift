@@ -1,6 +1,6 @@
 package import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// What a volume reports about the age and expiry of its files.
 extension Volume {

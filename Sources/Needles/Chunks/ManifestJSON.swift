@@ -1,5 +1,5 @@
 import Bytes
-import Synchronization
+import Locks
 
 /// The fields of a chunk manifest as it is stored; any may be missing.
 struct ManifestJSON {

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// The state of a running compaction.
 final class CompactionProgress: @unchecked Sendable {

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// The I/O rate limit shared by a server's compactions, volume transfers and verification.
 ///

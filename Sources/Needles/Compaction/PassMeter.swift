@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// How far a long pass over a volume has come; one thread advances it, and any may read it.
 package final class PassMeter: Sendable {

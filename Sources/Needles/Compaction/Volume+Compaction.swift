@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 extension Volume {
     /// Copies the live needles to a new data file, after reserving space for it.

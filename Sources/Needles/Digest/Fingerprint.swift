@@ -1,6 +1,6 @@
 import Bytes
 package import Model
-import Synchronization
+import Locks
 
 /// Folds words into 64 bits with the SplitMix64 step.
 ///

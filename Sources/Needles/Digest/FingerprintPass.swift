@@ -1,7 +1,7 @@
 import Bytes
 import Log
 import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// Computes the missing fingerprints (per-file hashes), so that their sum, ``digest``, becomes

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// The original times of the changes that one open volume has copied from other replicas.
 ///

@@ -1,7 +1,7 @@
 import LMDB
 import Log
 package import Model
-import Synchronization
+import Locks
 
 /// The digest of the live files in one section of a volume's keys; see ``SectionRows``.
 package struct SectionDigest: Sendable, Equatable {

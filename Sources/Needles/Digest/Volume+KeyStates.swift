@@ -1,6 +1,6 @@
 import Log
 package import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// The wrapping sum of the live files' fingerprints (hashes of content and metadata), and their

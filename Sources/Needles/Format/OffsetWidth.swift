@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// The size in bytes of an offset in an entry of SeaweedFS's `.idx` file.
 ///

@@ -1,6 +1,6 @@
 import Bytes
 import Platform
-import Synchronization
+import Locks
 
 /// A replica's persistent membership state, stored in `<volume>.replica`.
 ///

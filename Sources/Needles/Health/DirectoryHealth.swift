@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// Decides whether a data directory has failed, which means that nothing in it can be read.
 ///

@@ -1,7 +1,7 @@
 import Log
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A part of a server that keeps files of its own in the store's directories, such as shards.
 package protocol DirectoryTenant: Sendable {

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Reads index entries a page at a time for a pass whose keys mostly ascend.
 ///

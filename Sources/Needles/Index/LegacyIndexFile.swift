@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Writes an `.idx` and a `.vif` for SeaweedFS, and returns whether an `.idx` now exists.

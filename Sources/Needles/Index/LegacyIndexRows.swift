@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Synchronization
+import Locks
 
 /// Generates a volume's index in SeaweedFS's `.idx` format, piece by piece.
 ///

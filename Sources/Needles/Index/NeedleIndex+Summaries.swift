@@ -1,7 +1,7 @@
 import Bytes
 import LMDB
 import Model
-import Synchronization
+import Locks
 
 /// Stores each file's summary (fingerprint and append time), the volume's digest and the list of
 /// damaged files.

@@ -1,7 +1,7 @@
 import Glibc
 import LMDB
 import Model
-import Synchronization
+import Locks
 
 /// Detects an index that was copied, restored or edited since this server last wrote it.
 ///

@@ -1,7 +1,7 @@
 import Bytes
 import LMDB
 import Model
-import Synchronization
+import Locks
 
 /// The index of one volume: an LMDB file with an entry for every key up to the last checkpoint.
 ///

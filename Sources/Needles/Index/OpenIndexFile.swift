@@ -1,6 +1,6 @@
 import LMDB
 import Platform
-import Synchronization
+import Locks
 
 /// A counted reference to an index file that is open in this process.
 ///

@@ -2,7 +2,7 @@ import Bytes
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Queues a checkpoint when enough has been written since the last.

@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Builds a new index file from the data file, and switches to it.

@@ -1,7 +1,7 @@
 import Glibc
 public import Log
 public import Model
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// Opens the volumes in a directory, which is created if necessary.

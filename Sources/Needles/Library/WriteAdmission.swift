@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Admits as many async writes as a volume's queue holds; the others wait in order of arrival.
 ///

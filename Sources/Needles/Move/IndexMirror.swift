@@ -1,7 +1,7 @@
 import LMDB
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Copies an index that is in use, and then follows its changes.
 struct IndexMirror {

@@ -2,7 +2,7 @@ import Glibc
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Moves a replica to another data directory while it serves (`docs/design/storage.md`).
 ///

@@ -1,7 +1,7 @@
 import Log
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// A running move between two directories of the store.

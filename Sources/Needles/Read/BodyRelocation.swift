@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Finds a large needle again after its replica has left the base in which a download began.
 ///

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// The block checksums of a large needle, for verifying a part without reading all the data.
 ///

@@ -1,6 +1,6 @@
 import Bytes
 package import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// The maximum number of entries in a volume's damage list, ``damagedFiles``.

@@ -1,5 +1,5 @@
 package import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// Returns whether a key's newest record may have been lost in a gap, a damaged range of the

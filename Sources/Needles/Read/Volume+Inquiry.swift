@@ -1,6 +1,6 @@
 import Bytes
 public import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// The volume's replication setting.

@@ -1,5 +1,5 @@
 package import Model
-import Synchronization
+import Locks
 
 /// The live files in a range of a volume's keys, as far as their metadata describes them.
 package struct LivePage: Sendable, Equatable {

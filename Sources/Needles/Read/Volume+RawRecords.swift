@@ -1,6 +1,6 @@
 import Bytes
 public import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// The size limit of ``rawRecord(at:size:)``, in bytes.

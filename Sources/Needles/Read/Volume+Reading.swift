@@ -1,6 +1,6 @@
 import Bytes
 public import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// Reads a needle from the page cache, or returns `.wouldBlock` if the data is not cached.

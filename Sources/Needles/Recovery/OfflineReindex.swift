@@ -1,7 +1,7 @@
 import Log
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Rebuilds the indexes of an offline volume from its data file, without modifying any record.
 package struct OfflineReindex {

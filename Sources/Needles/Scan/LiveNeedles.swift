@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Synchronization
+import Locks
 
 /// Iterates over the current version of every file in a volume, in data file order.
 public struct LiveNeedles: Sendable {

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Reads a part of a data file in order, as verified records and the damage between them.
 ///

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 extension Volume {
     /// The maximum number of index entries sampled for a binary search by append time.

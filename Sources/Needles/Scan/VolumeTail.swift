@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Follows the records appended to a volume, like `tail -f`.
 public struct VolumeTail: Sendable {

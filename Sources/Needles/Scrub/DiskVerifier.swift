@@ -2,7 +2,7 @@ import Bytes
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Verifies records on disk, bypassing the page cache, and repairs damage that can be fixed without
 /// another replica.

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Reads one data file from the disk, in order, and updates ``Volume/damagedKeys``.
 ///

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// A volume's scrub history and current progress, with times in Unix seconds.
 struct ScrubState: Equatable {

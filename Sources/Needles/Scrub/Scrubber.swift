@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Schedules scrubs so that every volume of one directory is verified within each period.
 ///

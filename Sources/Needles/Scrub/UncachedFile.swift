@@ -1,7 +1,7 @@
 import Bytes
 import Glibc
 package import Platform
-import Synchronization
+import Locks
 
 /// A read-only view of a file that bypasses the page cache, if `O_DIRECT` is supported.
 ///

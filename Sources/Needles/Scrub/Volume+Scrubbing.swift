@@ -1,5 +1,5 @@
 public import Model
-import Synchronization
+import Locks
 
 /// The result of checking a volume.
 public struct ScrubResult: Sendable, Equatable {

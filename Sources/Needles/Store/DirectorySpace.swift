@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Stops writes to the volumes of one directory while its disk is low on space or fails writes.
 final class SpaceGate: Sendable {

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Keeps running totals over the volumes of each directory.
 final class DirectoryUsage: Sendable {

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// Detects when the disk of one directory stalls, meaning that a call exceeds its timeout.
 package final class DiskMonitor: Sendable {

@@ -1,6 +1,6 @@
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A second set of files with the same volume id, which the store reports but does not serve.
 struct DuplicateCopy: Sendable, Equatable {

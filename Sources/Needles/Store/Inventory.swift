@@ -1,7 +1,7 @@
 import Log
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A volume that disappeared because its directory was replaced or is not mounted.
 struct MissingVolume: Sendable {

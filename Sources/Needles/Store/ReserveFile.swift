@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// A ballast file that is removed to make room when the disk is full.
 ///

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Estimates the free space that a volume needs before it can give any back.
 struct SpaceNeeds: Equatable {

@@ -1,7 +1,7 @@
 import Log
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A volume that is stored in a form that only SeaweedFS can serve.
 public struct UnservedVolume: Sendable, Equatable {

@@ -1,5 +1,5 @@
 package import Model
-import Synchronization
+import Locks
 
 /// Collects the ids of the volumes that have changed, so that periodic tasks can skip all others.
 ///

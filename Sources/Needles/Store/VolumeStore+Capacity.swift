@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Counts how many more volumes each directory accepts (its free slots), and places new volumes.
 extension VolumeStore {

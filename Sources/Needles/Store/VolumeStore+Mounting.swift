@@ -1,6 +1,6 @@
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// Closes a volume and keeps its files, until it is mounted again or the server restarts.

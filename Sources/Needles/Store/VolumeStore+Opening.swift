@@ -2,7 +2,7 @@ import Glibc
 import Log
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// The messages about what the store found at startup.

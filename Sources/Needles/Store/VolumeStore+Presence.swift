@@ -1,5 +1,5 @@
 package import Model
-import Synchronization
+import Locks
 
 /// The state of a volume that has files in a store.
 package enum VolumePresence: Sendable {

@@ -1,6 +1,6 @@
 package import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// What a server needs to keep shards in the store's directories, and to make replicas from them.
 extension VolumeStore {

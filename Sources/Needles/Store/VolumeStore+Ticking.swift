@@ -2,7 +2,7 @@ import Glibc
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// The periodic work of a store.
 ///

@@ -1,7 +1,7 @@
 import Log
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// Returns the volume if it is open.

@@ -2,7 +2,7 @@ public import Log
 public import Metrics
 public import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// The volumes of one server, in all its directories.
 public final class VolumeStore: Sendable {

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Reads a ``BaseSource``, and decides what its failures mean.
 final class BaseReader: Sendable {

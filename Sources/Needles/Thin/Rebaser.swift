@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// The decisions on which the safety of a rebase rests; simulations plant bugs in them.
 struct RebaseRules: Sendable {

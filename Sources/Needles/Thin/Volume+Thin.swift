@@ -1,7 +1,7 @@
 import Bytes
 package import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// Specifies a compaction that changes a replica's base.
 package struct RebaseRequest: Sendable {

@@ -1,5 +1,5 @@
 import Bytes
-import Synchronization
+import Locks
 
 /// Caches a part of one large record from the object store, for the many small reads of a download.
 ///

@@ -1,7 +1,7 @@
 import Bytes
 import Log
 package import Model
-import Synchronization
+import Locks
 
 /// Finds out whether a tiered replica can read its objects.
 package struct ObjectCheck: Sendable {

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// What reads and listings have shown about one replica's objects, and when to check them again.
 ///

@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Metadata that the source server of a volume copy sends in addition to the files.
 package struct CopyOrigin: Sendable {

@@ -1,7 +1,7 @@
 import Bytes
 package import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// Receives a volume's data file, or only its end, into a folder that no volume server uses.
 ///

@@ -1,7 +1,7 @@
 package import Model
 import Log
 import Platform
-import Synchronization
+import Locks
 
 /// Backs up records before they are overwritten or deleted to make a replica match the others.
 ///

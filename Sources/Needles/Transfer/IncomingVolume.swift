@@ -1,7 +1,7 @@
 import Log
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A volume that is being copied from another server.
 ///

@@ -1,7 +1,7 @@
 import Bytes
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A verified record received from a replica on another server.
 public struct ReceivedRecord: Sendable {

@@ -1,7 +1,7 @@
 import Bytes
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A handle to the newest record of a file, for sending to another replica.
 ///

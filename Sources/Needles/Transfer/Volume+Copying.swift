@@ -1,6 +1,6 @@
 import Bytes
 import Platform
-import Synchronization
+import Locks
 
 /// A point-in-time view of a data file, for copying a volume.
 ///

@@ -1,6 +1,6 @@
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// The content of the `.note` file that marks a volume being received file by file.

@@ -1,6 +1,6 @@
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension VolumeStore {
     /// Starts to receive a copy that will replace the mounted replica `older`.

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// Decides which large files are written with direct I/O, and provides the buffers for it.
 ///

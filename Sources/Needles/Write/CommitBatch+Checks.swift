@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Synchronization
+import Locks
 
 /// Checks of a change against the existing needle of its key.
 extension CommitBatch {

@@ -2,7 +2,7 @@ import Bytes
 import Metrics
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A group commit: writes and deletes that share one append and one sync.
 ///

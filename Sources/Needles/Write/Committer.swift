@@ -1,7 +1,7 @@
 import Bytes
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Queues the operations of one volume, and commits them in batches on one thread at a time.
 ///

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// A value that one thread waits for and another provides.
 final class Completion<Value: Sendable>: Sendable {

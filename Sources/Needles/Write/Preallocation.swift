@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// Preallocates zeros after the last record, to speed up a series of small synced batches.
 ///

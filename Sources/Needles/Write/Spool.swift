@@ -1,6 +1,6 @@
 public import Bytes
 import Platform
-import Synchronization
+import Locks
 
 /// An unnamed temporary file in the volume's directory, for an upload too large for memory.
 ///

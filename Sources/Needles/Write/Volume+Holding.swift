@@ -1,6 +1,6 @@
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// How strictly changes are blocked while a volume moves to another server.
 public enum VolumeHold: UInt8, Sendable, Comparable {

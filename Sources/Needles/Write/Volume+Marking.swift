@@ -1,6 +1,6 @@
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Marks the volume read-only, or writable if `reason` is `nil`.

@@ -1,6 +1,6 @@
 package import Bytes
 import Model
-import Synchronization
+import Locks
 
 /// The reads and writes with which a mirror copies a volume from one site to the other.
 extension Volume {

@@ -2,7 +2,7 @@ import Bytes
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Work that is deferred until a volume's first change, so that reading modifies nothing.

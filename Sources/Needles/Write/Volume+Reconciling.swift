@@ -1,5 +1,5 @@
 package import Model
-import Synchronization
+import Locks
 
 /// A change that makes a replica equal to another one.
 package enum ReconciledChange: Sendable {

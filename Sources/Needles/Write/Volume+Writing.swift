@@ -1,7 +1,7 @@
 import Bytes
 public import Model
 import Platform
-import Synchronization
+import Locks
 
 extension Volume {
     /// Queues a write.

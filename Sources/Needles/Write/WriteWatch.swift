@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// Decides how long verified bytes may be sent from the page cache without verifying them again.
 ///

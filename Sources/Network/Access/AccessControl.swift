@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Holds a running server's access policy, which is replaced when security settings are reloaded.
 public final class AccessControl: Sendable {
@@ -7,26 +7,28 @@ public final class AccessControl: Sendable {
     /// It is used in responses whose body must stay empty for compatibility with SeaweedFS.
     public static let refusalHeader: StaticString = "x-weed-refusal"
 
-    private let current: Mutex<AccessPolicy>
+    /// Every request asks for the policy, so each processor has a copy.
+    private let current: Striped<AccessPolicy>
+    private let replacing = Mutex(())
     private let isGuardingReads: Atomic<Bool>
     private let reloadFailed = Atomic(false)
     private let certificateExpires = Atomic(false)
 
     /// Creates an instance with an initial policy.
     public init(_ policy: AccessPolicy = AccessPolicy()) {
-        current = Mutex(policy)
+        current = Striped(policy)
         isGuardingReads = Atomic(policy.guardsReads)
     }
 
     /// The policy in effect.
-    public var policy: AccessPolicy { current.withLock { $0 } }
+    public var policy: AccessPolicy { current.withLocalLock { $0 } }
 
     /// Returns whether the caller is admitted and writes use no tokens, so that it may assign and
     /// write without further checks.
     ///
     /// This is cheaper than asking ``policy``, which makes a copy.
     public func admitsWithoutToken(_ caller: Caller) -> Bool {
-        current.withLock { !$0.writeTokens.hasKey && $0.admits(caller) }
+        current.withLocalLock { !$0.writeTokens.hasKey && $0.admits(caller) }
     }
 
     /// Whether the policy affects reads; lock-free, because every read checks it.
@@ -46,8 +48,8 @@ public final class AccessControl: Sendable {
 
     /// Puts another policy into effect.
     public func replace(with policy: AccessPolicy) {
-        current.withLock {
-            $0 = policy
+        replacing.withLock { _ in
+            current.withEachLock { $0 = policy }
             isGuardingReads.store(policy.guardsReads, ordering: .relaxed)
         }
     }

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// A cache of this machine's IP addresses, which are too slow to list for every request.
 enum InterfaceAddresses {

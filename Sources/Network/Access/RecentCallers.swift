@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Tracks callers that failed an access check, for status reports and to rate-limit logging.
 public final class RecentCallers: Sendable {

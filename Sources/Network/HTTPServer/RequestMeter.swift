@@ -1,5 +1,5 @@
 package import Metrics
-import Synchronization
+import Locks
 
 /// Sums the requests of one or more servers; unlike ``Traffic``, it is cheap enough to be always on.
 public final class RequestMeter: Sendable {

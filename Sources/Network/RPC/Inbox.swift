@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A thread-safe queue of a call's received messages, with flow control.
 final class Inbox: Sendable {

@@ -1,6 +1,6 @@
 import Model
 import Sockets
-import Synchronization
+import Locks
 
 /// Resolves server names in advance, so that a first connection can succeed during a DNS outage.
 package final class NamePrefetch: Sendable {

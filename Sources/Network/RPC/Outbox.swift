@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 import WireMessages
 
 /// A thread-safe queue of a call's outgoing messages.

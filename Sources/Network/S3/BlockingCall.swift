@@ -3,7 +3,7 @@ import HTTPClient
 import HTTPServer
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// One HTTP exchange on an event loop, for which another thread waits.
 final class BlockingCall: ResponseReceiver, Sendable {

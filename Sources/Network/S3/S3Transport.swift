@@ -4,7 +4,7 @@ import HTTPClient
 import Model
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// Sends signed requests with the current settings, and decides how long to keep trying.
 final class S3Transport: Sendable {

@@ -1,6 +1,6 @@
 import CPosix
 import Glibc
-import Synchronization
+import Locks
 
 /// The main loop, of which each iteration is called a turn.
 extension Loop {

@@ -2,7 +2,7 @@ import Bytes
 import CPosix
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// An event loop: one thread that polls sockets with epoll and runs their callbacks.
 ///

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// A group of event loops, each with its own thread.
 public final class Loops: Sendable {

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// A thread-safe, caching DNS resolver.
 ///

@@ -1,6 +1,6 @@
 import CPosix
 import Glibc
-import Synchronization
+import Locks
 
 /// A mock socket that lets a test control the result of each receive and send call.
 ///

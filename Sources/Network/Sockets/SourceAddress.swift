@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// The local address that outgoing connections of this process come from.
 ///

@@ -1,7 +1,7 @@
 public import Model
 public import RPC
 public import Sockets
-import Synchronization
+import Locks
 public import ReplicaControl
 public import WireMessages
 

@@ -1,5 +1,5 @@
 import COpenSSL
-import Synchronization
+import Locks
 
 /// A pooled OpenSSL digest context (`EVP_MD_CTX`).
 ///

@@ -1,6 +1,6 @@
 import CISAL
 package import Model
-import Synchronization
+import Locks
 
 /// The Reed-Solomon code of one ratio, with SeaweedFS's matrix; ISA-L does the arithmetic.
 ///

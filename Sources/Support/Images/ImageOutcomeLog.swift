@@ -1,6 +1,6 @@
 import Log
 import Metrics
-import Synchronization
+import Locks
 
 /// Counts the outcomes of image tasks, and logs each kind of failure once per file.
 final class ImageOutcomeLog: Sendable {

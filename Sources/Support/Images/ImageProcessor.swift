@@ -1,7 +1,7 @@
 import Bytes
 package import Log
 package import Metrics
-import Synchronization
+import Locks
 
 /// Serves image tasks from a cache, or queues them for a small pool of worker processes.
 ///

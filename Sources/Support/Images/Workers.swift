@@ -1,7 +1,7 @@
 import Bytes
 import Metrics
 import Platform
-import Synchronization
+import Locks
 
 /// The pool of worker processes that resize and rotate a server's images.
 ///

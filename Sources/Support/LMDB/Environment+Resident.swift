@@ -1,5 +1,5 @@
 import CLMDB
-import Synchronization
+import Locks
 
 /// Lookups for event loops, which must not block: a lookup runs only if its pages are already in
 /// memory.

@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 /// Switches an environment between writable and *resting*: open read-only, without the lock file.
 ///

@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 /// Protects the process that owns a file from other processes that open it.
 ///

@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 extension Environment {
     /// Runs `body` on a consistent snapshot of the committed data.

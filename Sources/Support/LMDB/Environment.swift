@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 /// An open LMDB data file and its lock file (`<path>-lock`).
 ///

@@ -1,7 +1,7 @@
 import CLMDB
 import CPosix
 import Glibc
-import Synchronization
+import Locks
 
 /// Manages LMDB's lock file so that other processes cannot block this one indefinitely.
 ///

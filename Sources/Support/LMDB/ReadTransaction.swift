@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 /// A snapshot of an environment, valid inside the closure that received it.
 ///

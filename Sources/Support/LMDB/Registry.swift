@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// The environments this process has open, by real path.
 ///

@@ -1,6 +1,6 @@
 import CLMDB
 import Glibc
-import Synchronization
+import Locks
 
 /// The outcome of `mdb_txn_begin` for a write transaction.
 @safe struct BegunWrite {

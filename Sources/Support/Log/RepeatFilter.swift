@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Counts the repeats of log lines, so that a retry loop cannot flood the log.
 final class RepeatFilter: Sendable {

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A counter with labels, for events that are rare enough to share one lock.
 package final class EventCounter: Sendable {

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A thread-safe latency histogram, for events that are rare enough to share one lock.
 public final class SharedDurations: Sendable {

@@ -1,5 +1,5 @@
 public import Log
-import Synchronization
+import Locks
 
 /// A thread-safe buffer of the most recent log entries, shown on the status page.
 public final class EventLog: Sendable {

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A blocking call that runs on a thread of its own, so that its caller can work meanwhile.
 ///

@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// Writes a large file from front to back, past the page cache where possible.
 ///

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A closure that any thread may set, replace or call.
 ///

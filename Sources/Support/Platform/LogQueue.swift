@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// Writes a server's log on a thread of its own, so that a blocked log cannot block the server.
 ///

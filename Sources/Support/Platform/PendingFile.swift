@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// An output file that gets its name only when it is complete, so that a killed process leaves nothing behind.
 ///

@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// Names the system's limits in messages, and reports a shortage that has no caller to tell.
 package enum Shortage {

@@ -1,6 +1,6 @@
 import CPosix
 import Glibc
-import Synchronization
+import Locks
 
 /// Keeps the last close of a deleted file off the threads that requests wait for: the event loops
 /// and the committers.

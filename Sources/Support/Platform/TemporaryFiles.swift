@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// A registry of this process's temporary files, so that an interrupted command can remove them.
 package enum TemporaryFiles {

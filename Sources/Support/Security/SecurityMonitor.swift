@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Reloads the security settings of a running server, and passes them to subscribed components.
 ///

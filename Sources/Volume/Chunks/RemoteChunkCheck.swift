@@ -2,7 +2,7 @@ import HTTPClient
 import Model
 import Replication
 import Sockets
-import Synchronization
+import Locks
 
 extension PeerReader {
     /// The maximum number of remote chunks whose existence is checked before a chunked file is

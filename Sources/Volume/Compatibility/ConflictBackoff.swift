@@ -1,7 +1,7 @@
 import HTTPClient
 import Model
 import Sockets
-import Synchronization
+import Locks
 
 /// The retry schedule for when two servers replicate changes of the same file at the same time.
 ///

@@ -1,7 +1,7 @@
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 extension HintLog {
     /// Writes the queued additions and removals of hints to the ``HintFile``, on a worker thread.

@@ -2,7 +2,7 @@ import Log
 import Model
 import Needles
 import Platform
-import Synchronization
+import Locks
 
 /// Identifies a needle by volume and key, ignoring its cookie.
 struct NeedleRef: Hashable, Sendable {

@@ -6,7 +6,7 @@ import Platform
 import ReplicaControl
 import Replication
 import Sockets
-import Synchronization
+import Locks
 
 /// Replays hints in the background, by sending the local state of each hinted file to the other replicas.
 package final class HintReplayer: Sendable {

@@ -4,7 +4,7 @@ import Needles
 import Platform
 import ReplicaControl
 import Replication
-import Synchronization
+import Locks
 
 /// Pauses client writes during the last step of a volume move in compatibility mode.
 ///

@@ -2,7 +2,7 @@ import Bytes
 import CGzip
 import Digests
 import Needles
-import Synchronization
+import Locks
 
 /// One-shot gzip compression of small bodies.
 enum Gzip {
@@ -24,33 +24,38 @@ enum Gzip {
 }
 
 /// A zlib compression stream, pooled because each one allocates about 256 KiB.
-@safe private final class Deflater: @unchecked Sendable {
-    // `@unchecked`: used by the one thread that took it out of `idle`.
+@safe private final class Deflater: Sendable {
 
     /// The maximum number of idle streams in the pool.
     private static let idleLimit = 8
     private static let idle = Mutex<[Deflater]>([])
 
-    private let stream: OpaquePointer
+    private let stream: Mutex<OpaquePointer>
 
     private init?() {
         guard let stream = unsafe weed_gzip_make(0) else { return nil }
-        unsafe self.stream = stream
+        unsafe self.stream = Mutex(stream)
     }
 
-    deinit { unsafe weed_gzip_free(stream) }
+    deinit { unsafe stream.withLock { unsafe weed_gzip_free($0) } }
 
     /// Returns an idle or new stream, or `nil` if allocation fails.
     static func take() -> Deflater? { idle.withLock { $0.popLast() } ?? Deflater() }
 
     /// Resets the stream and returns it to the pool.
     func giveBack() {
-        unsafe weed_gzip_reset(stream)
+        unsafe stream.withLock { _ = unsafe weed_gzip_reset($0) }
         Deflater.idle.withLock { if $0.count < Deflater.idleLimit { $0.append(self) } }
     }
 
     /// Compresses `body`, or returns `nil` if the output exceeds `room` bytes.
     func deflate(_ body: ByteBuffer, room: Int) -> ByteBuffer? {
+        unsafe stream.withLock { unsafe Self.deflate(body, room: room, with: $0) }
+    }
+
+    private static func deflate(_ body: ByteBuffer, room: Int, with stream: OpaquePointer)
+        -> ByteBuffer?
+    {
         var output = ByteBuffer()
         var status: CInt = 0
         unsafe output.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { target in

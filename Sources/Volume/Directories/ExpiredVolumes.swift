@@ -2,7 +2,7 @@ import Log
 import Model
 import Needles
 import Platform
-import Synchronization
+import Locks
 
 /// Deletes volumes whose TTL has run out, and remembers them so that the master does not consider them lost.
 final class ExpiredVolumes: Sendable {

@@ -4,7 +4,7 @@ import Needles
 import Platform
 import Replication
 import Sockets
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// Finds the open volumes of one directory whose data file was unlinked, and which will be lost

@@ -2,7 +2,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Lists the `.torn-*` and `.displaced-*` files whose replica is no longer in their directory.
 ///

@@ -3,7 +3,7 @@ import Model
 import Needles
 import Platform
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Connects the store's ``TrustedClock`` to the leader, the data directories and the log.
 package final class ClockWatch: Sendable {

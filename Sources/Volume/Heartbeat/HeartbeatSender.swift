@@ -9,7 +9,7 @@ import ReplicaControl
 import Shards
 import Replication
 import Sockets
-import Synchronization
+import Locks
 import WireMessages
 
 /// Schedules heartbeats: at startup, periodically, and whenever the server's state changes.

@@ -1,6 +1,6 @@
 package import Model
 package import Sockets
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// The reason why a lookup did not yield enough replicas of a volume.

@@ -3,7 +3,7 @@ package import Metrics
 import Needles
 import Platform
 import Replication
-package import Synchronization
+package import Locks
 
 /// A volume server's metrics for writes, replication, vacuum and scrubs.
 ///

@@ -2,7 +2,7 @@ import Bytes
 import Needles
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// The source of a file's bytes in a response.
 enum ReadContent: Sendable {

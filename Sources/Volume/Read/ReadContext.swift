@@ -5,7 +5,7 @@ import Model
 import Needles
 import Platform
 import Replication
-package import Synchronization
+package import Locks
 
 /// The dependencies and settings that all reads of a server share.
 package final class ReadContext: Sendable {

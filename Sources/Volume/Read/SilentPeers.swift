@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The peers that recently timed out on a read, tracked so that a hung peer does not delay every
 /// read.

@@ -1,7 +1,7 @@
 import Needles
 import Platform
 import Shards
-import Synchronization
+import Locks
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
 final class BackgroundScrub: Sendable {

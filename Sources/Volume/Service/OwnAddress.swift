@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The `host:port` at which peers reach this server; empty until the port is bound.
 final class OwnAddress: Sendable {

@@ -1,6 +1,6 @@
 package import Needles
 import Platform
-import Synchronization
+import Locks
 package import WireMessages
 
 /// The persistent maintenance flag of a volume server.

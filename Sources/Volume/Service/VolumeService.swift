@@ -11,7 +11,7 @@ import RPC
 import Shards
 package import Replication
 package import Sockets
-import Synchronization
+import Locks
 package import ReplicaControl
 
 /// A volume server: serves a ``Needles/VolumeStore`` over HTTP and sends heartbeats to the master.

@@ -1,5 +1,5 @@
 import Platform
-import Synchronization
+import Locks
 
 /// Results that a worker thread waits for while event loops, tasks or other threads produce them.
 final class AwaitedValues<Value: Sendable>: Sendable {

@@ -1,7 +1,7 @@
 import Model
 import Needles
 import Shards
-import Synchronization
+import Locks
 
 /// Gives thin replicas their bases, although the store opens before the ``ShardHost`` exists.
 final class BaseSources: Sendable {

@@ -4,7 +4,7 @@ import Platform
 import RPC
 import ReplicaControl
 package import Shards
-import Synchronization
+import Locks
 import WireMessages
 
 /// Streams a shard from a worker thread to another server, over a connection of its own.

@@ -5,7 +5,7 @@ package import Platform
 package import ReplicaControl
 package import Shards
 import Replication
-package import Synchronization
+package import Locks
 
 /// Runs the blocking calls of a server's ``ShardHost`` on the right threads.
 ///

@@ -2,7 +2,7 @@ import Needles
 import Platform
 package import ReplicaControl
 package import Replication
-import Synchronization
+import Locks
 
 /// A volume server's part in a mirror: it obeys and stores the site's role, takes copies, and lists
 /// changes.

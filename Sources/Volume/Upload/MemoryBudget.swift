@@ -1,5 +1,5 @@
 import Sockets
-import Synchronization
+import Locks
 
 /// Limits the memory held by the uploads to one directory, or by downloads, across all connections.
 ///

@@ -3,7 +3,7 @@ import HTTPServer
 import Needles
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// Buffers one uploaded file: in memory at first, then in a spool (a temporary file).
 ///

@@ -4,7 +4,7 @@ import Needles
 import Platform
 import Replication
 import Sockets
-import Synchronization
+import Locks
 
 /// A client's write or delete on a replicated volume, across all its attempts.
 ///

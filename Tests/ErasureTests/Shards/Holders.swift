@@ -4,7 +4,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 
 @testable import DiskSupport

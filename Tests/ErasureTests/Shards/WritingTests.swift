@@ -3,7 +3,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

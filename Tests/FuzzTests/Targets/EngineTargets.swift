@@ -4,7 +4,7 @@ import Model
 import Bytes
 import Platform
 import Shards
-import Synchronization
+import Locks
 
 @testable import Needles
 

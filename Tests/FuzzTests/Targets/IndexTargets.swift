@@ -2,7 +2,7 @@ import Model
 import Bytes
 import Erasure
 import Platform
-import Synchronization
+import Locks
 
 @testable import Needles
 

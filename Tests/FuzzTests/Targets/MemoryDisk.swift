@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// Files in memory: what a fuzzer needs of a disk, fast.
 final class MemoryDisk: Disk {

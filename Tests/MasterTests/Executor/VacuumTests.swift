@@ -1,7 +1,7 @@
 import Allocation
 import Cluster
 import Model
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

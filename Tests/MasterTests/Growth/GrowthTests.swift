@@ -1,6 +1,6 @@
 import Allocation
 import Model
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

@@ -1,7 +1,7 @@
 import Bytes
 import HTTPServer
 import Model
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

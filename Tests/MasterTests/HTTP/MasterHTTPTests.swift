@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -2,7 +2,7 @@ import HTTPServer
 import Model
 import Sockets
 import Bytes
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -1,7 +1,7 @@
 import Allocation
 import FoundationEssentials
 import Model
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

@@ -4,7 +4,7 @@ import Model
 import Platform
 import Raft
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import Platform
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

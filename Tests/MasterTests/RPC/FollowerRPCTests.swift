@@ -2,7 +2,7 @@ import Model
 import PeerCalls
 import RPC
 import Raft
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

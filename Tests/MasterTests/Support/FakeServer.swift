@@ -1,7 +1,7 @@
 import Cluster
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Master
 

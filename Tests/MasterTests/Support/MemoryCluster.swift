@@ -1,6 +1,6 @@
 import Allocation
 import Raft
-import Synchronization
+import Locks
 
 @testable import Master
 

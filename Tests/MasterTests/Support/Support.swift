@@ -3,7 +3,7 @@ import Cluster
 import Log
 import Model
 import Raft
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

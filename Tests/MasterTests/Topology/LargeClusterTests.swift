@@ -2,7 +2,7 @@ import Allocation
 import CatalogSupport
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Model
 import Platform
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 import ReplicaControl

@@ -6,7 +6,7 @@ import Pages
 import PeerCalls
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 import WireMessages
 

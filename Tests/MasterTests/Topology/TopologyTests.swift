@@ -3,7 +3,7 @@ import Cluster
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 
 @testable import Master

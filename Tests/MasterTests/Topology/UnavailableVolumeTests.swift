@@ -2,7 +2,7 @@ import Allocation
 import Cluster
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 
 @testable import Master

@@ -1,5 +1,5 @@
 import Testing
-import Synchronization
+import Locks
 
 @testable import Needles
 

@@ -2,7 +2,7 @@ import Bytes
 import LMDB
 import Model
 import Platform
-import Synchronization
+import Locks
 import Testing
 
 @testable import Needles

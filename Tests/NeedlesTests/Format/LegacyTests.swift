@@ -3,7 +3,7 @@ import FoundationEssentials
 import Glibc
 import Model
 import Platform
-import Synchronization
+import Locks
 import Testing
 
 @testable import Needles

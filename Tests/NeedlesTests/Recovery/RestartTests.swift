@@ -3,7 +3,7 @@ import Glibc
 import LMDB
 import Model
 import Platform
-import Synchronization
+import Locks
 import Testing
 
 @testable import Needles

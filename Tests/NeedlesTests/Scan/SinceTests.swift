@@ -1,6 +1,6 @@
 import Model
 import Platform
-import Synchronization
+import Locks
 import Testing
 
 @testable import Needles

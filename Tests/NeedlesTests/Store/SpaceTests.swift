@@ -1,6 +1,6 @@
 import Glibc
 import Model
-import Synchronization
+import Locks
 import Testing
 
 @testable import Needles

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// What a call on a disk is about to do.
 enum DiskCall: Sendable, Equatable {

@@ -1,7 +1,7 @@
 import Glibc
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import Needles
 

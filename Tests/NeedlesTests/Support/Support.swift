@@ -4,7 +4,7 @@ import LMDB
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import Needles
 

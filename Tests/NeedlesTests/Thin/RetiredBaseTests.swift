@@ -1,6 +1,6 @@
 import Bytes
 import Model
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

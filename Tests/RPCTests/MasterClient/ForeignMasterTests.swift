@@ -2,7 +2,7 @@ import Model
 import MasterClient
 import PeerCalls
 import RPC
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

@@ -4,7 +4,7 @@ import MasterClient
 import PeerCalls
 import RPC
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

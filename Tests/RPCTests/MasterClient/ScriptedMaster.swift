@@ -1,5 +1,5 @@
 import RPC
-import Synchronization
+import Locks
 import ReplicaControl
 import WireMessages
 

@@ -5,7 +5,7 @@ import Needles
 import Platform
 import ReplicaControl
 import Shards
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

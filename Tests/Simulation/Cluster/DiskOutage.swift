@@ -1,6 +1,6 @@
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import DiskSupport
 @testable import Needles

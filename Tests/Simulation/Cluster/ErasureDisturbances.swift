@@ -3,7 +3,7 @@ import Erasure
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Cluster
 @testable import DiskSupport

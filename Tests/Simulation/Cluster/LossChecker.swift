@@ -1,7 +1,7 @@
 import Allocation
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Cluster
 @testable import DiskSupport

@@ -2,7 +2,7 @@ import Allocation
 import Bytes
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Needles
 

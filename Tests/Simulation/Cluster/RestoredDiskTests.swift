@@ -2,7 +2,7 @@ import Allocation
 import Glibc
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 import Testing
 
 @testable import Cluster

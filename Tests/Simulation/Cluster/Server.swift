@@ -4,7 +4,7 @@ import Log
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Cluster
 @testable import DiskSupport

@@ -2,7 +2,7 @@ import Bytes
 import Erasure
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import DiskSupport
 @testable import Needles

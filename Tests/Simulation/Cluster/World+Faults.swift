@@ -2,7 +2,7 @@ import Allocation
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Cluster
 @testable import DiskSupport

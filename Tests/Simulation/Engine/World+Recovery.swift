@@ -2,7 +2,7 @@ import Bytes
 import Glibc
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import DiskSupport
 @testable import Needles

@@ -3,7 +3,7 @@ import Glibc
 import Log
 import Model
 import Platform
-import Synchronization
+import Locks
 
 @testable import DiskSupport
 @testable import Needles

@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 import Testing
 
 /// Masters that crash, pause, are cut off and change membership, over the real core and state.

@@ -1,6 +1,6 @@
 import Model
 import Needles
-import Synchronization
+import Locks
 
 /// Keeps the bases of thin replicas in memory, in place of shards.
 final class MemoryBases: Sendable {

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// A disk in memory that loses what was not synced when the power is cut.
 ///

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// A file's bytes: as everybody sees them, as the disk has them, and what lies between.
 final class Inode: Sendable {

@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// How a process ended.
 public enum ExitStatus: Sendable, Equatable {

@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// Ports of 127.0.0.1 nobody listens on, below the range the system hands out by itself.
 public enum FreePorts {

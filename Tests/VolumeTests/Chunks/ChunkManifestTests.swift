@@ -3,7 +3,7 @@ import Model
 @testable import Needles
 import Platform
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @testable import Volume

@@ -6,7 +6,7 @@ import Log
 import Model
 import Platform
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @testable import Volume

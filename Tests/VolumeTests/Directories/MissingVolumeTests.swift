@@ -1,6 +1,6 @@
 import Model
 import Needles
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -3,7 +3,7 @@ import Model
 import Platform
 import ReplicaControl
 import Replication
-import Synchronization
+import Locks
 import TestSupport
 import Testing
 

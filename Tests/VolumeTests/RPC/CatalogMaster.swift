@@ -4,7 +4,7 @@ import PeerCalls
 import RPC
 import ReplicaControl
 import Replication
-import Synchronization
+import Locks
 import Testing
 
 @testable import Volume

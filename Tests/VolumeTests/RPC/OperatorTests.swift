@@ -3,7 +3,7 @@ import Model
 import Needles
 import PeerCalls
 import RPC
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

@@ -3,7 +3,7 @@ import Model
 import PeerCalls
 import RPC
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import WireMessages
 

@@ -5,7 +5,7 @@ import Needles
 import PeerCalls
 import RPC
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 import WireMessages

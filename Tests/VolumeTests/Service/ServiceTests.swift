@@ -3,7 +3,7 @@ import Model
 import Needles
 import Platform
 import Sockets
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -5,7 +5,7 @@ import PeerCalls
 import RPC
 import ReplicaControl
 import Sockets
-import Synchronization
+import Locks
 import Testing
 
 @testable import Volume

@@ -5,7 +5,7 @@ import Log
 import Model
 import Needles
 import Sockets
-import Synchronization
+import Locks
 import TestSupport
 import ReplicaControl
 

@@ -3,7 +3,7 @@ import Needles
 import PeerCalls
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 
 @testable import Volume
 @testable import VolumeAPI

@@ -3,7 +3,7 @@ import Log
 import Model
 import Needles
 import Sockets
-import Synchronization
+import Locks
 import ReplicaControl
 
 @testable import Volume

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// The real file system, on which every call under one directory blocks while a test says so.
 final class StallingDisk: Disk {

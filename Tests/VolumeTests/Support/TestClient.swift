@@ -1,5 +1,5 @@
 import Sockets
-import Synchronization
+import Locks
 import TestSupport
 
 /// An answer as it came over the wire.

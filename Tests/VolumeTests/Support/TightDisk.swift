@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// The real file system, with as much space, and as slow to open volumes, as a test says.
 final class TightDisk: Disk {

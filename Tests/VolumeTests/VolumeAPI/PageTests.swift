@@ -1,6 +1,6 @@
 import Foundation
 import Model
-import Synchronization
+import Locks
 import Testing
 import ReplicaControl
 

@@ -3,7 +3,7 @@ import FoundationEssentials
 import HTTPClient
 import Master
 import Model
-import Synchronization
+import Locks
 
 /// What the other masters and the volume servers answered to a ``PeerSurvey``.
 struct PeerVersions: Sendable {

@@ -3,7 +3,7 @@ import HTTPServer
 import Master
 import RPC
 import Sockets
-import Synchronization
+import Locks
 
 /// The HTTP response of a listing: whole if it fits into one piece, and otherwise chunked.
 final class ListingResponse: Sendable {

@@ -2,7 +2,7 @@ import Needles
 import PeerCalls
 import RPC
 import ReplicaControl
-import Synchronization
+import Locks
 import Volume
 import WireMessages
 

@@ -5,7 +5,7 @@ import PeerCalls
 import RPC
 import ReplicaControl
 import Replication
-import Synchronization
+import Locks
 import Volume
 import WireMessages
 

@@ -97,4 +97,14 @@ int weed_is_request_thread(void);
 /// Returns 0, or -1 after the timeout.
 int weed_semaphore_wait(void *semaphore, int64_t nanoseconds);
 
+/// Sleeps while a 32-bit word has the expected value, and wakes one such sleeper.
+void weed_futex_wait(const void *word, uint32_t expected);
+void weed_futex_wake(const void *word);
+
+/// Tells the processor that the caller is polling.
+void weed_pause(void);
+
+/// Returns the processor on which the caller is running, or -1.
+int weed_current_processor(void);
+
 #endif

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Prints and counts what a comparison finds, with a progress bar.
 package final class ComparisonProgress: Sendable {

@@ -1,7 +1,7 @@
 import Bytes
 package import Model
 import Platform
-import Synchronization
+import Locks
 
 /// A list of one replica's writes and deletes, for comparison with another replica.
 ///

@@ -2,7 +2,7 @@ import Glibc
 import HTTPClient
 package import Model
 package import Platform
-import Synchronization
+import Locks
 
 /// Fetches files into a directory.
 package final class Downloader: Sendable {

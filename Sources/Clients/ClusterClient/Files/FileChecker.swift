@@ -1,6 +1,6 @@
 package import HTTPClient
 package import Model
-import Synchronization
+import Locks
 
 /// Decides whether a file is stored: it and all of its chunks exist, and none is known to be
 /// damaged.

@@ -1,6 +1,6 @@
 import HTTPClient
 import Model
-import Synchronization
+import Locks
 
 /// Reads files from whichever replica answers, and retries through restarts and broken connections.
 final class FileReader: Sendable {

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Deletes data that an upload may have stored, but that no result names.
 ///

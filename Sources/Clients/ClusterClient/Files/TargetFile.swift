@@ -2,7 +2,7 @@ package import Bytes
 import Glibc
 import HTTPClient
 import Platform
-import Synchronization
+import Locks
 
 /// A local file that is being downloaded, which gets its name only when it is complete.
 package final class TargetFile: Sendable {

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 /// Finds the leader for every command, so that a hung master delays a command only once.
 ///

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// Decides how long a command's requests wait for restarts and elections.
 ///

@@ -1,6 +1,6 @@
 import Glibc
 import Platform
-import Synchronization
+import Locks
 
 /// The list in which an upload records a tree, and from which a download restores it.
 final class ListFile: Sendable {

@@ -1,7 +1,7 @@
 import Glibc
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Downloads the files of a list that a directory lacks, or has with another size or time.
 package final class TreeDownload: Sendable {

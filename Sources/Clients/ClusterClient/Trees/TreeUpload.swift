@@ -1,7 +1,7 @@
 import Glibc
 import Model
 import Platform
-import Synchronization
+import Locks
 
 /// Uploads the files of a tree that are new, changed or lost, and adds them to a list.
 package final class TreeUpload: Sendable {

@@ -2,7 +2,7 @@ import ClusterClient
 import Model
 import Needles
 import Platform
-import Synchronization
+import Locks
 import VolumeCopy
 
 /// The target of a transfer into a backup, which saves its progress so that a later run can resume.

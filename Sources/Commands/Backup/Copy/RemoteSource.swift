@@ -6,7 +6,7 @@ import PeerCalls
 import RPC
 package import ReplicaControl
 package import VolumeCopy
-import Synchronization
+import Locks
 import WireMessages
 
 /// A running weed or SeaweedFS cluster, as the source of a backup.

@@ -8,7 +8,7 @@ import Glibc
 import Model
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// `weed backup`: copies a running cluster's volumes to a directory.
 ///

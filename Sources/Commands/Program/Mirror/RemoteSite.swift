@@ -7,7 +7,7 @@ import PeerCalls
 import RPC
 import ReplicaControl
 import Sockets
-import Synchronization
+import Locks
 import WireMessages
 
 /// The ``SiteAccess`` of the real commands, which reaches a site's masters and volume servers over

@@ -4,7 +4,7 @@ import Mirror
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Counts what `weed mirror resolve` or `refill` does with files, and saves the versions that lose.
 ///

@@ -3,7 +3,7 @@ import ClusterClient
 import CommandSupport
 import Security
 import Sockets
-import Synchronization
+import Locks
 
 /// Makes a server's access policy from its flags and `security.toml`, and keeps it current.
 final class AccessSettings: Sendable {

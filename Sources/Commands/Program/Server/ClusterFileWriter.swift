@@ -2,7 +2,7 @@ import Dispatch
 import Model
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Keeps the ``ClusterFile`` of a running server up to date, using one thread for each directory.
 ///

@@ -1,7 +1,7 @@
 import Model
 import MasterClient
 import PeerCalls
-import Synchronization
+import Locks
 import ReplicaControl
 
 /// A volume server's connection to the masters.

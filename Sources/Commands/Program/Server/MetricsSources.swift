@@ -5,7 +5,7 @@ import HTTPServer
 import Metrics
 import Platform
 import Sockets
-import Synchronization
+import Locks
 
 /// Collects the metrics of the process and its components, which register as they start.
 final class MetricsSources: Sendable {

@@ -1,7 +1,7 @@
 import ClusterClient
 import CommandSupport
 import Raft
-import Synchronization
+import Locks
 
 /// Signals a server's services to stop, either to exit or to restart within the same process.
 final class ShutdownRequest: Sendable {

@@ -2,7 +2,7 @@ import CommandSupport
 import Dispatch
 import Glibc
 import Log
-import Synchronization
+import Locks
 
 /// Handles a server's signals.
 ///

@@ -4,7 +4,7 @@ import Log
 import Master
 import Platform
 import RaftLog
-import Synchronization
+import Locks
 
 /// The master of `weed server`, which is restarted in place when it fails.
 ///

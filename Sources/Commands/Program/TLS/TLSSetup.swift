@@ -3,7 +3,7 @@ import CommandSupport
 import Log
 import Security
 import Sockets
-import Synchronization
+import Locks
 
 /// Puts the TLS settings of this process into effect.
 enum TLSSetup {

@@ -4,7 +4,7 @@ import Dispatch
 import HTTPClient
 import Model
 import Sockets
-import Synchronization
+import Locks
 
 /// The measurements of one benchmark phase: writing, reading or deleting.
 struct PhaseResult: Sendable {

@@ -1,7 +1,7 @@
 package import Allocation
 import Model
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// What one leader has heard from mirror processes, from which it computes the lag.
 ///

@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Gives the replicas of a completely copied volume the age of their original.
 ///

@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Asks the standby's leader when each volume that the standby lacks may begin to be copied.
 ///

@@ -1,6 +1,6 @@
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Runs at most one background task for each volume, and keeps its result for a later round.
 final class VolumeTasks: Sendable {

@@ -1,6 +1,6 @@
 package import Model
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Replaces the volumes and files that a site has lost with those of the other site.
 ///

@@ -1,5 +1,5 @@
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Shares the link between the sites among transfers, in their order of arrival.
 ///

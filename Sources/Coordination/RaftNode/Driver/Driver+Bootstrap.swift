@@ -2,7 +2,7 @@ import Log
 import Platform
 import Raft
 import RaftLog
-import Synchronization
+import Locks
 
 // Carries out the actions of `Bootstrap`, the state machine that creates or joins a cluster.
 extension Driver {

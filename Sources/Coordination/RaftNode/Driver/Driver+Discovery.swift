@@ -4,7 +4,7 @@ import Model
 import Platform
 import Raft
 import Sockets
-import Synchronization
+import Locks
 
 extension Driver {
     /// Finds the masters that the entries of `-peers` lead to, and reports them to `Bootstrap`.

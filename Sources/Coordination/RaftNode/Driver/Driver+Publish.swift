@@ -1,5 +1,5 @@
 import Raft
-import Synchronization
+import Locks
 
 extension Driver {
     /// Publishes the Raft status and the replicated state to other threads, then completes

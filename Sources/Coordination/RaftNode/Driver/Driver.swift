@@ -2,7 +2,7 @@ import Log
 import Raft
 import RaftLog
 import Sockets
-import Synchronization
+import Locks
 
 /// Connects `RaftCore`, `Bootstrap` and `JoinCoordinator` to the network, storage and the state machine.
 ///

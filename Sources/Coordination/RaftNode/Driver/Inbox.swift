@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The thread-safe queue of events for ``Driver``, which drains it in passes called turns.
 final class Inbox<Event: Sendable>: Sendable {

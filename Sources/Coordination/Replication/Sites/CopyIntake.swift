@@ -1,7 +1,7 @@
 package import Model
 package import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// A write or delete that comes from the other site of a mirror.
 package final class FileCopy: Sendable {

@@ -1,7 +1,7 @@
 package import Model
 import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// Tells mirror processes which of a server's replicas have changed, at a cost that does not depend
 /// on the idle ones.

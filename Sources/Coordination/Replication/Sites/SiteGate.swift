@@ -1,7 +1,7 @@
 import Model
 import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// A volume server's knowledge of its site's role, which decides whose changes replicas admit.
 ///

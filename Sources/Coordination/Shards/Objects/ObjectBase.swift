@@ -1,7 +1,7 @@
 import Model
 import Needles
 import Platform
-import Synchronization
+import Locks
 
 /// Reads a tiered volume's base from its parts in the object store.
 ///

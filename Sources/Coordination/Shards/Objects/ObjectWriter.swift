@@ -2,7 +2,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Uploads a replica's data file to the object store, cut into parts that are ordinary objects.
 package final class ObjectWriter: Sendable {

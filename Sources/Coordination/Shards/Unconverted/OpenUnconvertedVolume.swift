@@ -4,7 +4,7 @@ import Log
 package import Model
 package import Needles
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// What a holder has found out about a file that is to be deleted.
 package struct UnconvertedDeletion: Sendable {

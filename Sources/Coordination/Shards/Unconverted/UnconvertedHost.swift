@@ -5,7 +5,7 @@ package import Model
 package import Needles
 import Platform
 package import ReplicaControl
-import Synchronization
+import Locks
 
 /// A server's shards in SeaweedFS's format, which are served as they are until they are converted.
 ///

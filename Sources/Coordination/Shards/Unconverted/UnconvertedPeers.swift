@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Finds and calls the other servers that hold one volume's SeaweedFS shards.
 ///

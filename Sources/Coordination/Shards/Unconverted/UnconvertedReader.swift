@@ -1,7 +1,7 @@
 import Erasure
 import Model
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Reads a data file from SeaweedFS's shards in one particular way; its methods block.
 ///

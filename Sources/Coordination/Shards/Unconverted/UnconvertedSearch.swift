@@ -1,6 +1,6 @@
 import Erasure
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// Tries the ways of reading a record from SeaweedFS's shards until one gives an intact record.
 final class UnconvertedSearch: Sendable {

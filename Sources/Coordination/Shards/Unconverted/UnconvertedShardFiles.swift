@@ -3,7 +3,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
-import Synchronization
+import Locks
 
 /// This server's files of one volume that SeaweedFS has erasure-coded; methods that throw block.
 final class UnconvertedShardFiles: Sendable {

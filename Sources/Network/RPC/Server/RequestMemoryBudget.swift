@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The memory budget for all buffered requests of one server.
 ///

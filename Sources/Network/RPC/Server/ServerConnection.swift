@@ -1,6 +1,6 @@
 import Access
 import Sockets
-import Synchronization
+import Locks
 
 /// An accepted gRPC connection, confined to its event loop.
 final class ServerConnection: HTTP2Connection {

@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The addresses at which the wrong server has answered lately, so that redialing them backs off.
 package final class WrongPeers: Sendable {

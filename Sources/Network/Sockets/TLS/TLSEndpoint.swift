@@ -1,4 +1,4 @@
-import Synchronization
+import Locks
 
 /// The TLS policy of one listener, or of one kind of outgoing connection.
 ///

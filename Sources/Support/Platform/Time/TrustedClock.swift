@@ -1,5 +1,5 @@
 import Glibc
-import Synchronization
+import Locks
 
 /// The clock that everything asks before it destroys data by time; it runs a ``ClockTrust``.
 package final class TrustedClock: Sendable {

@@ -1,5 +1,5 @@
 import Model
-import Synchronization
+import Locks
 
 @testable import DiskSupport
 @testable import Needles
