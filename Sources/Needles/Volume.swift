@@ -142,9 +142,12 @@ public final class Volume: Sendable {
         /// The running total of the files' fingerprints; `nil` if the volume maintains no digest.
         var tally: DigestTally? { didSet { signal?.raise() } }
 
+        var unsavedBlockRows: [NeedleKey: BlockRow] = [:] { didSet { signal?.raise() } }
+
         /// Whether the index on disk is out of date.
         var needsCheckpoint: Bool {
             end > watermark || damageToSave != savedDamage || hasRedatedDeletes
+                || !unsavedBlockRows.isEmpty
         }
 
         /// All entries that are not in the index yet: `flushing` merged with `recent`.

@@ -205,6 +205,7 @@ struct Compactor: ~Copyable, Sendable {
                 return (try? volume.summarizedEntry(key))?.summary
             }, isOver: { volume.committer.isClosed })
         copier.trustedTime = volume.environment.trustedTime
+        copier.builder.knownBlockRow = { volume.blockRow($0) }
         copier.matchesIndex = { needle, entry in
             volume.matchesIndex(needle.id, entry, in: source, source.summary(of: needle))
         }

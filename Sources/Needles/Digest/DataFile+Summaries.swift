@@ -112,7 +112,7 @@ extension DataFile {
     func verify(_ key: NeedleKey, _ entry: IndexEntry, bytes: ByteBuffer? = nil) throws(NeedleError)
         -> Verdict
     {
-        if entry.size > UInt32(Volume.largeBodyBytes) { forgetVerified(at: entry.offset) }
+        if entry.size > UInt32(Volume.largeBodyBytes) { verified.forget(at: entry.offset) }
         var reason = MetaCRCFault.text
         do throws(NeedleError) {
             let needle = try read(key, entry, loaded: bytes)

@@ -6,11 +6,7 @@ import Synchronization
 
 /// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
-    /// The maximum numbers of needles and of block checksums in the `verified` cache.
-    ///
-    /// The cache is cleared when either limit would be exceeded.
-    static let rememberedLargeNeedles = 4096
-    static let rememberedBlocks = 1 << 17
+
     /// The read size for verifying large needles.
     static let verifyPiece = 1 << 20
 
@@ -25,11 +21,7 @@ final class DataFile: Sendable {
     let preallocation = Preallocation()
     /// Notices writes by other programs.
     let watch: WriteWatch
-    /// The cache of verified large needles, keyed by record offset.
-    ///
-    /// Each entry has a checksum per block of data, so that later reads need not verify the whole
-    /// needle. `blocks` is the total number of these checksums.
-    private let verified = Mutex((bodies: [UInt64: VerifiedBody](), blocks: 0))
+    let verified = VerifiedBodies()
 
     init(volume: VolumeID, file: any DiskFile, superBlock: SuperBlock) {
         self.volume = volume
@@ -61,13 +53,15 @@ final class DataFile: Sendable {
     /// Reads and verifies a needle from the page cache.
     ///
     /// Returns `nil` if the read would block, or if the needle is large and not yet verified.
-    func readCached(_ id: NeedleKey, _ entry: IndexEntry, for owner: Volume? = nil)
+    func readCached(
+        _ id: NeedleKey, _ entry: IndexEntry, extent: ReadExtent = .whole, for owner: Volume? = nil
+    )
         throws(NeedleError) -> StoredNeedle?
     {
         let count = Int(length(size: entry.size))
         guard entry.size <= UInt32(Volume.largeBodyBytes) else {
-            guard version > 1, verifiedBody(at: entry.offset) != nil else { return nil }
-            return try readLarge(id, entry, mayBlock: false, for: owner)
+            return try LargeRead(id: id, entry: entry, data: self, extent: extent, owner: owner)
+                .cached()
         }
         var buffer = ByteBuffer(capacity: count)
         guard try readAppendingCached(&buffer, file, at: entry.offset, count: count) else {
@@ -83,16 +77,19 @@ final class DataFile: Sendable {
     /// whole record, if the caller has read it.
     func read(
         _ id: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil, inMemory: Bool = false,
-        streamsBase: Bool = false, for owner: Volume? = nil
+        streamsBase: Bool = false, extent: ReadExtent = .whole, for owner: Volume? = nil
     ) throws(NeedleError) -> StoredNeedle {
         if isInObjects(entry), let base = thin?.base {
             return try readObject(
-                id, entry, loaded: loaded, inMemory: inMemory, from: base, for: owner)
+                id, entry, loaded: loaded, inMemory: inMemory, extent: extent, from: base,
+                for: owner)
         }
         if let loaded { return try decode(loaded, id, entry) }
         if entry.size > UInt32(Volume.largeBodyBytes), version > 1, !inMemory,
             !isInBase(entry) || streamsBase || entry.size > DataFile.wholeBaseRecordBytes,
-            let needle = try readLarge(id, entry, mayBlock: true, for: owner)
+            let needle = try LargeRead(
+                id: id, entry: entry, data: self, extent: extent, owner: owner
+            ).run()
         {
             return needle
         }
@@ -104,14 +101,16 @@ final class DataFile: Sendable {
     /// Reads a record from the object store, and checks it against its row in the table.
     private func readObject(
         _ id: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer?, inMemory: Bool,
-        from base: BaseReader, for owner: Volume?
+        extent: ReadExtent, from base: BaseReader, for owner: Volume?
     ) throws(NeedleError) -> StoredNeedle {
         let row = baseRow(id, entry)
         do throws(NeedleError) {
             let needle: StoredNeedle?
             if loaded == nil, !inMemory, entry.size > UInt32(Volume.largeBodyBytes) {
-                needle = try readLarge(
-                    id, entry, mayBlock: true, through: BaseWindow(on: base), for: owner)
+                needle = try LargeRead(
+                    id: id, entry: entry, data: self, extent: extent, owner: owner,
+                    window: BaseWindow(on: base)
+                ).run()
             } else if let loaded {
                 needle = try decode(loaded, id, entry)
             } else {
@@ -125,7 +124,7 @@ final class DataFile: Sendable {
         } catch {
             guard case .damaged = error, row?.isDamaged != true else { throw error }
         }
-        forgetVerified(at: entry.offset)
+        verified.forget(at: entry.offset)
         throw base.changed(id)
     }
 
@@ -180,117 +179,6 @@ final class DataFile: Sendable {
         return MetaCRCFault.check(
             head: head.readableBytesSpan, rest: rest, size: entry.size, version: version
         ).fault
-    }
-
-    /// Reads the fields of a large needle, and verifies its data unless its block checksums are known.
-    ///
-    /// If `mayBlock` is false, returns `nil` unless all required bytes are cached.
-    private func readLarge(
-        _ id: NeedleKey, _ entry: IndexEntry, mayBlock: Bool, through window: BaseWindow? = nil,
-        for owner: Volume?
-    ) throws(NeedleError) -> StoredNeedle? {
-        let earlier = verifiedBody(at: entry.offset)
-        let record = entry.offset..<entry.offset + length(size: entry.size)
-        if earlier == nil, record.count <= BaseWindow.capacity { window?.expect([record]) }
-        func read(_ offset: UInt64, _ count: Int) throws(NeedleError) -> ByteBuffer? {
-            if let window {
-                if let frame = earlier?.frame {
-                    return offset == entry.offset ? frame.head : frame.rest
-                }
-                var buffer = ByteBuffer(capacity: count)
-                try window.read(offset..<offset + UInt64(count), into: &buffer)
-                return buffer
-            }
-            guard !mayBlock else { return try readBuffer(file, at: offset, count: count) }
-            var buffer = ByteBuffer(capacity: count)
-            return try readAppendingCached(&buffer, file, at: offset, count: count) ? buffer : nil
-        }
-        guard let head = try read(entry.offset, RecordHeader.length + 4) else { return nil }
-        guard let header = RecordHeader(head, at: 0), header.id == id, header.size == entry.size,
-            let dataLength = head.getInteger(at: RecordHeader.length, as: UInt32.self),
-            dataLength > 0, UInt64(dataLength) + 4 <= UInt64(entry.size),
-            Int(entry.size) - 4 - Int(dataLength) <= Record.longestFields
-        else {
-            throw .damaged(
-                volume, offset: entry.offset, expected: "needle \(hex(id)) of size \(entry.size)",
-                found: "another header")
-        }
-        let dataStart = entry.offset + UInt64(RecordHeader.length) + 4
-        let fieldsLength = Int(entry.size) - 4 - Int(dataLength)
-        let restLength = Int(length(size: entry.size)) - RecordHeader.length - 4 - Int(dataLength)
-        guard let rest = try read(dataStart + UInt64(dataLength), restLength) else { return nil }
-        guard let fields = RecordFields(rest.getSlice(at: 0, length: fieldsLength) ?? ByteBuffer()),
-            let stored = rest.getInteger(at: fieldsLength, as: UInt32.self)
-        else {
-            throw .damaged(
-                volume, offset: entry.offset, expected: "fields that fit size \(entry.size)",
-                found: "fields that run past it")
-        }
-        // The last record may lack its padding.
-        let metaCRC =
-            rest.readableBytes < restLength
-            ? .unknown
-            : MetaCRCFault.check(
-                head: head.readableBytesSpan, rest: rest, size: entry.size, version: version)
-        guard metaCRC.fault?.changedByte == nil else {
-            throw .damaged(
-                volume, offset: entry.offset, expected: "needle \(hex(id))",
-                found: MetaCRCFault.text)
-        }
-        let range = dataStart..<dataStart + UInt64(dataLength)
-        window?.expect([range])
-        var known = earlier.flatMap { $0.range == range ? $0 : nil }
-        if known == nil, mayBlock {
-            let body = try VerifiedBody(
-                reading: range, of: self, through: window, id: id, record: entry.offset,
-                frame: (head, rest))
-            try body.compare(stored)
-            remember(body, at: entry.offset)
-            known = body
-        }
-        guard let body = known else { return nil }
-        try body.compare(stored)
-        let time = version == 3 ? rest.getInteger(at: fieldsLength + 4, as: UInt64.self) ?? 0 : 0
-        var data = FileBody(body) { [cookie = header.cookie, offset = entry.offset] found in
-            let damage = Recovery.DamagedFile(cookie: cookie, offset: offset, found: found)
-            owner?.noteDamage(id, damage, in: self)
-        }
-        data.window = window
-        if isInBase(entry), let owner {
-            data.relocation = BodyRelocation(of: header, in: self, of: owner)
-        }
-        return StoredNeedle(
-            header: header, body: .file(data), fields: fields, checksum: body.checksum,
-            appendedAt: time, metaCRC: metaCRC)
-    }
-
-    private func verifiedBody(at record: UInt64) -> VerifiedBody? {
-        verified.withLock { $0.bodies[record] }.flatMap { $0.isDamaged ? nil : $0 }
-    }
-
-    private func remember(_ body: VerifiedBody, at record: UInt64) {
-        verified.withLock { known in
-            if known.bodies.count >= DataFile.rememberedLargeNeedles
-                || known.blocks + body.blocks > DataFile.rememberedBlocks
-            {
-                known = ([:], 0)
-            }
-            known.blocks +=
-                body.blocks - (known.bodies.updateValue(body, forKey: record)?.blocks ?? 0)
-        }
-    }
-
-    /// Invalidates the verification of large needles that begin in `range`, where a scrub found
-    /// damage.
-    func forgetVerified(in range: Range<UInt64>) {
-        for (record, body) in verified.withLock({ $0.bodies }) where range.contains(record) {
-            body.distrust()
-        }
-    }
-
-    /// Drops a large needle's cached checksums, so that the next read verifies it in full.
-    func forgetVerified(at record: UInt64) {
-        verified.withLock { $0.blocks -= $0.bodies.removeValue(forKey: record)?.blocks ?? 0 }
     }
 
     /// Returns the CRC-32C of a byte range, clamped to the end of the file.

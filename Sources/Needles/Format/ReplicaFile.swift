@@ -100,6 +100,8 @@ final class ReplicaFileStore: Sendable {
     /// The number of epochs that were written, and how many of them a sync covers.
     let writtenEpochs = Atomic(0)
     let syncedEpochs = Atomic(0)
+    /// Whether the directory was synced since the volume opened; a new file is created without that.
+    let isNameSynced = Atomic(false)
     /// The device's error that has kept ``content`` from the disk, until a write succeeds.
     let failure = Mutex<DiskError?>(nil)
 }
@@ -123,6 +125,10 @@ extension Volume {
             // A sync cannot make up for a failed write, nor for a failed sync.
             if let failure = store.failure.withLock({ $0 }) { throw failure }
             try environment.disk.open(paths.replica, .readWrite).sync()
+            if !store.isNameSynced.load(ordering: .acquiring) {
+                try environment.disk.syncDirectory(paths.directory)
+                store.isNameSynced.store(true, ordering: .releasing)
+            }
             store.syncedEpochs.max(written, ordering: .releasing)
         } catch {
             guard error.isDeviceError else { return }

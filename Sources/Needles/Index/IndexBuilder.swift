@@ -4,7 +4,7 @@ import Model
 /// Builds an index and its counters from records that are applied in data file order.
 struct IndexBuilder {
     let index: NeedleIndex
-    let data: DataFile
+    var data: DataFile
     /// Entries that are not in the index yet.
     private(set) var pending = RecentMap()
     var counts: Counts
@@ -18,6 +18,10 @@ struct IndexBuilder {
     private let indexHasEntries: Bool
     /// The largest key at the last flush, or `nil` before the first flush.
     private var flushedMaxKey: NeedleKey?
+    /// The rows that are not in the index yet, which take 4 MB for a volume of 30 GB.
+    private(set) var blockRows: [BlockRow] = []
+    /// Returns the block checksums that an earlier index has for a key.
+    var knownBlockRow: @Sendable (NeedleKey) -> BlockRow? = { _ in nil }
 
     init(index: NeedleIndex, data: DataFile, from checkpoint: Checkpoint?) {
         self.index = index
@@ -79,6 +83,7 @@ struct IndexBuilder {
                 key, record.lifetime, bytes: record.length, appendedAt: record.appendedAt)
         }
         lastRecord = record.offset
+        if record.header.size > BlockRow.wholeFileBytes, let row = knownBlockRow(key) { add(row) }
         var new = IndexEntry(offset: record.offset, size: record.header.size)
         new.summary = summary
         if isDelete {
@@ -97,6 +102,8 @@ struct IndexBuilder {
         }
         try put(key, new, replacing: old)
     }
+
+    mutating func add(_ row: BlockRow) { blockRows.append(row) }
 
     /// Applies a record, and computes its summary (fingerprint and append time) unless `digest` is
     /// `nil`; `bytes` are those of the record, if they are at hand.
@@ -180,7 +187,9 @@ struct IndexBuilder {
     /// files if they are given.
     mutating func flush(_ checkpoint: Checkpoint?, damaged: DamageList? = nil) throws(NeedleError) {
         let sorted = pending.ascending
-        try index.commit(sorted, checkpoint, volumeDigest: digest, damaged: damaged?.saved)
+        try index.commit(
+            sorted, checkpoint, volumeDigest: digest, damaged: damaged?.saved, blockRows: blockRows)
+        blockRows = []
         flushedMaxKey = counts.maxKey
         pending = checkpoint == nil ? pending.successor : RecentMap()
     }

@@ -169,7 +169,7 @@ final class NeedleIndex: Sendable {
     ///   - damaged: the damage list; `nil` keeps the stored list.
     func commit(
         _ changes: [KeyedEntry], _ checkpoint: Checkpoint?, volumeDigest: Digest? = nil,
-        damaged: DamageList.Saved? = nil
+        damaged: DamageList.Saved? = nil, blockRows: [BlockRow] = []
     ) throws(NeedleError) {
         defer {
             noteChanged(changes)
@@ -197,6 +197,7 @@ final class NeedleIndex: Sendable {
                 try writer.finish(transaction)
                 try putVolumeDigest(volumeDigest, transaction)
                 if let damaged { try putDamagedRecords(damaged, transaction) }
+                for row in blockRows { try row.put(in: meta, transaction) }
             }
         }
     }

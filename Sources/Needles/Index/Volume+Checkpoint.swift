@@ -73,7 +73,7 @@ extension Volume {
         func commit() throws(NeedleError) {
             try generation.index.commit(
                 sorted, checkpoint, volumeDigest: snapshot.tally?.complete,
-                damaged: snapshot.savedDamage)
+                damaged: snapshot.savedDamage, blockRows: Array(snapshot.unsavedBlockRows.values))
         }
         if let monitor { try monitor.measureLong(commit) } else { try commit() }
         state.withLock { state in
@@ -81,6 +81,9 @@ extension Volume {
             assert(checkpoint.watermark >= state.watermark, "the watermark never falls")
             assert(checkpoint.watermark <= state.end, "the watermark lies within the data")
             state.flushing = nil
+            for (key, row) in snapshot.unsavedBlockRows where state.unsavedBlockRows[key] == row {
+                state.unsavedBlockRows[key] = nil
+            }
             state.largestIndexedKey = max(state.largestIndexedKey, sorted.last?.key ?? 0)
             state.watermark = checkpoint.watermark
         }

@@ -21,23 +21,31 @@ struct IndexMirror {
     func copy(pace: (Int) throws(NeedleError) -> Void) throws(NeedleError) {
         var pages = KeyPages(size: Self.pageSize)
         while let page = try pages.next(source.summarizedPage) {
-            try target.commit(page, nil)
+            try target.commit(page, nil, blockRows: blockRows(of: page))
             guard page.count == Self.pageSize else { break }
             try pace(page.count)
-            try target.commit(takeChanges(), nil)
+            let changes = try takeChanges()
+            try target.commit(changes, nil, blockRows: blockRows(of: changes))
         }
     }
 
     /// Makes the copy equal to the source, which the caller keeps from changing.
     func catchUp() throws(NeedleError) {
+        let changes = try takeChanges()
         try target.commit(
-            takeChanges(), source.checkpoint(), volumeDigest: source.volumeDigest(),
-            damaged: source.damagedRecords())
+            changes, source.checkpoint(), volumeDigest: source.volumeDigest(),
+            damaged: source.damagedRecords(), blockRows: blockRows(of: changes))
         guard let sum = try entrySum(of: source), try sum != entrySum(of: target) else { return }
         throw .index(source.volume, "the entries of \(source.path) do not match its checkpoint")
     }
 
     func stop() { source.changedKeys.withLock { $0 = nil } }
+
+    private func blockRows(of entries: [KeyedEntry]) -> [BlockRow] {
+        entries.filter { $0.entry.size > BlockRow.wholeFileBytes }.compactMap {
+            source.blockRow($0.key)
+        }
+    }
 
     private func takeChanges() throws(NeedleError) -> [KeyedEntry] {
         var changes: [KeyedEntry] = []

@@ -1,3 +1,4 @@
+import Glibc
 import Bytes
 import Platform
 
@@ -47,4 +48,12 @@ func readAppendingCached(
         }
     }
     return try disk { () throws(DiskError) in try result.get() } == count
+}
+
+extension DiskFile {
+    /// Starts to load just this range, which keeps the next read of it from reading ahead.
+    func loadExactly(at offset: UInt64, count: Int) {
+        guard let descriptor = systemDescriptor else { return }
+        _ = posix_fadvise(descriptor, off_t(offset), off_t(count), POSIX_FADV_WILLNEED)
+    }
 }

@@ -7,7 +7,12 @@ import Platform
 /// The value keeps the data file open, even after a compaction has replaced that file. The read
 /// methods verify checksums.
 public struct FileBody: Sendable {
-    private let body: VerifiedBody
+    /// The number of bytes by which a file's content type is recognized.
+    package static let frontBytes = 512
+
+    /// `nil` after a read of ``ReadExtent/metadata``, which leaves only the unverified `front`.
+    private let body: VerifiedBody?
+    private var front: ByteBuffer?
     /// Where the body begins in the file.
     public let offset: UInt64
     /// The length of the body in bytes.
@@ -18,6 +23,8 @@ public struct FileBody: Sendable {
     var relocation: BodyRelocation?
     /// `nil` unless the body lies in the object store.
     var window: BaseWindow?
+    /// Whether the caller wants only ranges, beyond which the disk should not read.
+    var avoidsReadAhead = false
 
     init(_ body: VerifiedBody, onDamage: @escaping @Sendable (String) -> Void) {
         self.onDamage = onDamage
@@ -26,38 +33,53 @@ public struct FileBody: Sendable {
         length = UInt64(body.range.count)
     }
 
+    init(unread range: Range<UInt64>, front: ByteBuffer) {
+        onDamage = { _ in }
+        body = nil
+        self.front = front
+        offset = range.lowerBound
+        length = UInt64(range.count)
+    }
+
+    var hasContent: Bool { body != nil }
+    var wasReadWhole: Bool { body?.wasReadWhole == true }
+
+    private static let unread = NeedleError.invalid("only the file's metadata has been read")
+
     /// The file descriptor for zero-copy sends and the object that keeps it open, if available.
     ///
     /// Bytes read directly from the descriptor are not verified.
     public var source: (descriptor: CInt, owner: AnyObject)? {
-        body.file.systemDescriptor.map { ($0, body.file) }
+        guard let file = body?.file else { return nil }
+        return file.systemDescriptor.map { ($0, file) }
     }
 
     /// Whether the body lies in the base of a thin replica, so that reads wait for other servers.
-    package var isInBase: Bool { offset < ((body.file as? ThinFile)?.base.encoding.baseSize ?? 0) }
+    package var isInBase: Bool { offset < ((body?.file as? ThinFile)?.base.encoding.baseSize ?? 0) }
 
     /// Keeps a body in the object store from downloading more than these parts in advance.
     package func expectReads(of parts: @autoclosure () -> [Range<UInt64>]) {
-        window?.expect(parts().map { body.place(of: $0.clamped(to: 0..<length)) })
+        window?.expect(parts().compactMap { body?.place(of: $0.clamped(to: 0..<length)) })
     }
 
     /// Returns whether a part of the body is known to be in the page cache.
     public func isCached(at start: UInt64, count: Int) -> Bool {
-        body.file.isCached(at: offset + start, length: UInt64(count))
+        body?.file.isCached(at: offset + start, length: UInt64(count)) == true
     }
 
     /// Returns whether a part was verified recently and is still in the page cache, so that it can
     /// be sent directly from ``source``.
     package func isVerified(at start: UInt64, count: Int) -> Bool {
-        count == 0 || body.isFresh(part(start, count))
+        count == 0 || body?.isFresh(part(start, count)) == true
     }
 
     /// Brings part of the body into memory and verifies it.
     ///
     /// Blocks.
     package func verify(at start: UInt64, count: Int) throws(NeedleError) {
+        guard let body else { throw Self.unread }
         do {
-            try body.verify(part(start, count))
+            try body.verify(part(start, count), avoidsReadAhead: avoidsReadAhead)
         } catch {
             throw reporting(error)
         }
@@ -95,6 +117,19 @@ public struct FileBody: Sendable {
         if let moved = relocation?.body {
             return try moved.read(part, into: &buffer, mayBlock: mayBlock)
         }
+        guard let body else {
+            guard let bytes = front?.getSlice(at: Int(part.lowerBound), length: part.count) else {
+                throw Self.unread
+            }
+            buffer = bytes
+            return true
+        }
+        if avoidsReadAhead {
+            // Even a read that does not wait would start the kernel's read-ahead.
+            guard mayBlock || window != nil || isCached(at: part.lowerBound, count: part.count)
+            else { return false }
+            if mayBlock { body.loadExactly(part) }
+        }
         do {
             return try body.read(part, into: &buffer, mayBlock: mayBlock, through: window)
         } catch {
@@ -107,7 +142,7 @@ public struct FileBody: Sendable {
 
     /// Returns whether the lengths and the checksums of all blocks are equal.
     func hasSameContent(as other: FileBody) -> Bool {
-        length == other.length && body.prefixes == other.body.prefixes
+        hasContent && body?.checksums == other.body?.checksums
     }
 
     private func reporting(_ error: NeedleError) -> NeedleError {

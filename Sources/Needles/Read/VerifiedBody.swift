@@ -5,13 +5,10 @@ import Locks
 
 /// The block checksums of a large needle, for verifying a part without reading all the data.
 ///
-/// They are computed while the record's checksum is first verified. Parts are given as ranges
-/// relative to the start of the data.
+/// Parts are given as ranges relative to the start of the data.
 final class VerifiedBody: Sendable {
-    /// The block size in bytes.
-    static let block: UInt64 = 32 << 10
-    /// The largest ``frame`` that is kept.
-    private static let frameBytes = 512
+    /// The largest fields with which a ``remoteRecord`` is kept.
+    private static let keptFieldBytes = 512
 
     let file: any DiskFile
     /// Where the data lies in the file.
@@ -20,65 +17,37 @@ final class VerifiedBody: Sendable {
     private let volume: VolumeID
     private let id: NeedleKey
     private let record: UInt64
-    /// The running CRC-32C at the start of each block and at the end of the data.
-    let prefixes: [UInt32]
-    /// The bytes around the data of a record in the object store, which saves later reads two requests.
-    let frame: (head: ByteBuffer, rest: ByteBuffer)?
+    let checksums: BlockChecksums
+    /// Whether the checksums come from reading the data, and not from the index.
+    let wasReadWhole: Bool
+    /// The metadata of a record in the object store, which saves later reads two requests.
+    let remoteRecord: LargeRecord?
     /// Each block's last verification time (``WriteWatch/beginVerifying()``), or 0 if invalidated.
     private let times: Mutex<[UInt64]>
     private let hasFailed = Atomic(false)
 
-    /// Reads all of the needle's data and computes the block checksums.
-    ///
-    /// The checksums must not be trusted until ``compare(_:)`` has succeeded. `record` is the
-    /// offset of the needle's record, for error messages.
+    /// Creates a body whose checksums must not be trusted until ``compare(_:)`` has succeeded.
     init(
-        reading range: Range<UInt64>, of data: DataFile, through window: BaseWindow?, id: NeedleKey,
-        record: UInt64, frame: (head: ByteBuffer, rest: ByteBuffer)
-    ) throws(NeedleError) {
-        var prefixes: [UInt32] = [0]
-        var times: [UInt64] = []
-        var crc: UInt32 = 0
-        var buffer = ByteBuffer()
-        let block = Int(VerifiedBody.block)
-        for start in stride(from: range.lowerBound, to: range.upperBound, by: DataFile.verifyPiece)
-        {
-            let count = min(DataFile.verifyPiece, Int(range.upperBound - start))
-            let time = data.watch.beginVerifying()
-            buffer.clear()
-            if let window {
-                try window.read(start..<start + UInt64(count), into: &buffer)
-            } else {
-                try readAppending(&buffer, data.file, at: start, count: count)
-            }
-            guard buffer.readableBytes == count else {
-                throw .damaged(
-                    data.volume, offset: record, expected: "needle \(hex(id))",
-                    found: "the end of the file")
-            }
-            for first in stride(from: 0, to: count, by: block) {
-                crc = CRC32C.checksum(
-                    buffer.readableBytesSpan.extracting(first..<min(first + block, count)),
-                    continuing: crc)
-                prefixes.append(crc)
-                times.append(time)
-            }
-        }
+        _ record: LargeRecord, in data: DataFile, _ checksums: BlockChecksums,
+        verifiedAt times: [UInt64]? = nil
+    ) {
         file = data.file
         watch = data.watch
         volume = data.volume
-        self.range = range
-        self.frame = window != nil && frame.rest.readableBytes <= Self.frameBytes ? frame : nil
-        self.id = id
-        self.record = record
-        self.prefixes = prefixes
-        self.times = Mutex(times)
+        range = record.range
+        let size = record.header.size
+        let isRemote = data.isInObjects(IndexEntry(offset: record.offset, size: size))
+        remoteRecord =
+            isRemote && Int(size) - record.range.count <= Self.keptFieldBytes ? record : nil
+        id = record.header.id
+        self.record = record.offset
+        self.checksums = checksums
+        wasReadWhole = times != nil
+        self.times = Mutex(times ?? Array(repeating: 0, count: checksums.count))
     }
 
-    var blocks: Int { prefixes.count - 1 }
-
-    /// CRC-32C of all of the data.
-    var checksum: UInt32 { prefixes[blocks] }
+    /// Whether the first block was read so lately that the record is probably in the page cache.
+    var wasVerifiedLately: Bool { WriteWatch.isRecent(times.withLock { $0[0] }) }
 
     /// Whether any part has failed verification, so that the next read verifies the whole needle.
     var isDamaged: Bool { hasFailed.load(ordering: .relaxed) }
@@ -87,6 +56,7 @@ final class VerifiedBody: Sendable {
 
     /// Throws unless the data has the checksum that its record stores.
     func compare(_ stored: UInt32) throws(NeedleError) {
+        let checksum = checksums.checksum
         guard Record.isRight(stored: stored, for: checksum) else {
             throw .damaged(
                 volume, offset: record, expected: "checksum \(hex(stored)) of needle \(hex(id))",
@@ -99,7 +69,7 @@ final class VerifiedBody: Sendable {
     /// The part must have been verified recently and still be in the page cache, and ``WriteWatch``
     /// must have detected no change since.
     func isFresh(_ part: Range<UInt64>) -> Bool {
-        let blocks = cover(part)
+        let blocks = BlockChecksums.blocks(of: part)
         let oldest = times.withLock { $0[blocks].min() ?? 0 }
         guard !isDamaged, watch.isFresh(oldest) else { return false }
         if file.isCached(at: range.lowerBound + part.lowerBound, length: UInt64(part.count)) {
@@ -112,12 +82,18 @@ final class VerifiedBody: Sendable {
     }
 
     /// Reads a part in pieces and verifies it, blocking on the disk.
-    func verify(_ part: Range<UInt64>) throws(NeedleError) {
+    func verify(_ part: Range<UInt64>, avoidsReadAhead: Bool) throws(NeedleError) {
         var buffer = ByteBuffer()
         for start in stride(from: part.lowerBound, to: part.upperBound, by: DataFile.verifyPiece) {
             let end = min(start + UInt64(DataFile.verifyPiece), part.upperBound)
+            if avoidsReadAhead { loadExactly(start..<end) }
             _ = try read(start..<end, into: &buffer, mayBlock: true)
         }
+    }
+
+    func loadExactly(_ part: Range<UInt64>) {
+        let place = place(of: part)
+        file.loadExactly(at: place.lowerBound, count: place.count)
     }
 
     /// Reads and verifies a part, replacing the contents of `buffer`.
@@ -127,7 +103,7 @@ final class VerifiedBody: Sendable {
         _ part: Range<UInt64>, into buffer: inout ByteBuffer, mayBlock: Bool,
         through window: BaseWindow? = nil
     ) throws(NeedleError) -> Bool {
-        let blocks = cover(part)
+        let blocks = BlockChecksums.blocks(of: part)
         let place = place(of: part)
         let offset = place.lowerBound
         let count = place.count
@@ -150,6 +126,7 @@ final class VerifiedBody: Sendable {
         } else if try !readAppendingCached(&buffer, file, at: offset, count: count) {
             return false
         }
+        let prefixes = checksums.prefixes
         let crc = CRC32C.checksum(buffer.readableBytesSpan, continuing: prefixes[blocks.lowerBound])
         guard buffer.readableBytes == count, crc == prefixes[blocks.upperBound] else {
             distrust()
@@ -170,14 +147,10 @@ final class VerifiedBody: Sendable {
 
     /// Returns where the blocks that hold a part lie in the file.
     func place(of part: Range<UInt64>) -> Range<UInt64> {
-        let blocks = cover(part)
-        let start = range.lowerBound + UInt64(blocks.lowerBound) * VerifiedBody.block
-        return start..<min(start + UInt64(blocks.count) * VerifiedBody.block, range.upperBound)
+        let blocks = BlockChecksums.blocks(of: part)
+        let start = range.lowerBound + UInt64(blocks.lowerBound * BlockChecksums.blockBytes)
+        return
+            start..<min(start + UInt64(blocks.count * BlockChecksums.blockBytes), range.upperBound)
     }
 
-    /// The blocks that hold a part.
-    private func cover(_ part: Range<UInt64>) -> Range<Int> {
-        let size = VerifiedBody.block
-        return Int(part.lowerBound / size)..<Int((part.upperBound + size - 1) / size)
-    }
 }

@@ -13,6 +13,13 @@ extension Volume {
     public func readCached(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false
     ) throws(NeedleError) -> ReadOutcome {
+        try readCached(key, cookie: cookie, includeDeleted: includeDeleted, extent: .whole)
+    }
+
+    /// Like ``readCached(_:cookie:includeDeleted:)``, for a caller that may need less than the whole file.
+    package func readCached(
+        _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool, extent: ReadExtent
+    ) throws(NeedleError) -> ReadOutcome {
         let located: (Generation, IndexEntry)?
         do {
             located = try locate(key, mayBlock: false, onlyCurrent: true)
@@ -23,7 +30,9 @@ extension Volume {
             return .notFound
         }
         do throws(NeedleError) {
-            guard let needle = try generation.data.readCached(key, entry, for: self),
+            let extent = sufficient(extent, for: key, in: generation.data)
+            guard
+                let needle = try generation.data.readCached(key, entry, extent: extent, for: self),
                 needle.hasMetaCRC || isSummaryInMemory(key)
             else { return .wouldBlock }
             return try isReadable(needle, cookie, entry, in: generation.data)
@@ -52,20 +61,29 @@ extension Volume {
     /// With `acceptsOutdated`, a key that ``mayBeOutdated(_:)`` is read anyway.
     package func read(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool,
-        acceptsOutdated: Bool = false
+        acceptsOutdated: Bool = false, extent: ReadExtent = .whole
     ) throws(NeedleError) -> StoredNeedle? {
         guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
             includeDeleted || !entry.isDeleted
         else { return nil }
         do throws(NeedleError) {
-            let needle = try generation.data.read(key, entry, streamsBase: streamsBase, for: self)
+            let data = generation.data
+
+            let needle: StoredNeedle
+            if extent == .metadata, let described = try readMetadata(key, entry, in: data) {
+                needle = described
+            } else {
+                needle = try data.read(
+                    key, entry, streamsBase: streamsBase,
+                    extent: sufficient(extent, for: key, in: data), for: self)
+            }
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
         } catch {
             // A base is deleted soon after the replica has left it.
             if error.isBaseUnreachable, hasReplaced(generation.data) {
                 return try read(
                     key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase,
-                    acceptsOutdated: acceptsOutdated)
+                    acceptsOutdated: acceptsOutdated, extent: extent)
             }
             if case .io(let reason) = error, !entry.isDeleted, !generation.data.isInBase(entry) {
                 let file = Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: reason)
@@ -73,6 +91,13 @@ extension Volume {
             }
             throw recordingDamage(error, key, cookie, in: generation.data)
         }
+    }
+
+    /// Returns the extent to read; only a whole read tells whether known damage still exists.
+    private func sufficient(_ extent: ReadExtent, for key: NeedleKey, in data: DataFile)
+        -> ReadExtent
+    {
+        extent == .whole || isSuspect(key, in: data) ? .whole : extent
     }
 
     /// Returns whether a compaction or rebase has replaced a data file.
@@ -108,7 +133,8 @@ extension Volume {
                 id, offset: entry.offset, expected: "needle \(hex(needle.id))",
                 found: Volume.fingerprintFault)
         }
-        if needle.verifiedCookie == nil, mayListDamage.load(ordering: .relaxed) {
+        if needle.verifiedCookie == nil, mayListDamage.load(ordering: .relaxed), needle.wasReadWhole
+        {
             noteIntact(needle.id, at: entry.offset)
         }
         guard needle.accepts(cookie) else { return false }

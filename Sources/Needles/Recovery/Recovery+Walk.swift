@@ -132,6 +132,7 @@ extension Recovery {
                 if record.isDelete { walk.lastDelete = record.offset }
                 let bytes = builder.digest == nil ? nil : cursor.bytes(of: record)
                 try builder.applySummarizing(record, bytes: bytes)
+                if let row = cursor.blockRow(of: record) { builder.add(row) }
                 // If the last record lacks only padding, this exceeds the file length, which keeps
                 // the next record aligned.
                 walk.end = record.end

@@ -194,6 +194,7 @@ struct Recovery {
             replication: generation.data.superBlock.replication,
             nextGeneration: generation.number + 1)
         state.recent = builder.pending
+        for row in builder.blockRows { state.unsavedBlockRows[row.key] = row }
         state.lastRecord = builder.lastRecord
         state.tally = builder.digest.map(DigestTally.init(complete:))
         state.damage = try walk.stillDamaged(builder)

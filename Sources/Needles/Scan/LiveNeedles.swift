@@ -13,6 +13,7 @@ public struct LiveNeedles: Sendable {
     private let volume: Volume
     private let generation: Volume.Generation
     private let acceptsOutdated: Bool
+    private let omitsContent: Bool
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
     /// The first damaged ranges, in file order.
@@ -22,12 +23,16 @@ public struct LiveNeedles: Sendable {
     public init(_ volume: Volume) { self.init(volume, acceptsOutdated: false) }
 
     /// With `acceptsOutdated`, the files that a gap may have superseded are returned too.
-    package init(_ volume: Volume, acceptsOutdated: Bool) {
+    ///
+    /// With `omitsContent`, the data of large files is neither read nor verified, unless it is gzip.
+    package init(_ volume: Volume, acceptsOutdated: Bool, omitsContent: Bool = false) {
+        self.omitsContent = omitsContent
         self.volume = volume
         self.acceptsOutdated = acceptsOutdated
         let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
         cursor = RecordCursor(generation.data, to: end, of: volume)
+        if omitsContent { cursor.limitReadAhead() }
     }
 
     /// Returns the next batch of files with their data in memory, or an empty array at the end.
@@ -40,8 +45,15 @@ public struct LiveNeedles: Sendable {
         var start = cursor.position
         while needles.count < LiveNeedles.needlesAtOnce {
             if needles.isEmpty { start = cursor.position }
-            guard cursor.position - start < LiveNeedles.bytesAtOnce, let step = try cursor.next()
-            else { break }
+            guard cursor.position - start < LiveNeedles.bytesAtOnce else { break }
+            if omitsContent, let needle = try largeFileAtCursor() {
+                if try liveEntry(of: needle.id, at: cursor.position) != nil {
+                    needles.append(needle)
+                }
+                cursor.skip(needle)
+                continue
+            }
+            guard let step = try cursor.next() else { break }
             if let needle = try needle(step) { needles.append(needle) }
         }
         guard needles.isEmpty else { return needles }
@@ -73,19 +85,34 @@ public struct LiveNeedles: Sendable {
         }
     }
 
+    /// Returns the metadata of the next record, if that is large and can be trusted without its data.
+    private mutating func largeFileAtCursor() throws(NeedleError) -> StoredNeedle? {
+        guard let header = try cursor.peek(), header.isPlausible else { return nil }
+        let entry = IndexEntry(offset: cursor.position, size: header.size)
+        let needle = try volume.readMetadata(header.id, entry, in: generation.data)
+        return needle?.isCompressed == false ? needle : nil
+    }
+
+    /// Returns a key's entry if the record at `offset` is its current version.
+    private mutating func liveEntry(of key: NeedleKey, at offset: UInt64) throws(NeedleError)
+        -> IndexEntry?
+    {
+        guard let (current, entry) = try lookup.locate(key, in: volume) else { return nil }
+        guard current.data === generation.data else {
+            throw .invalid("volume \(volume.id) was compacted while its files were read: try again")
+        }
+        guard entry.offset == offset, !entry.isDeleted,
+            acceptsOutdated || !volume.mayBeOutdated(key)
+        else { return nil }
+        return entry
+    }
+
     private mutating func needle(_ step: RecordCursor.Step) throws(NeedleError) -> StoredNeedle? {
         switch step {
         case .record(let record):
-            guard let (current, entry) = try lookup.locate(record.header.id, in: volume) else {
+            guard let entry = try liveEntry(of: record.header.id, at: record.offset) else {
                 return nil
             }
-            guard current.data === generation.data else {
-                throw .invalid(
-                    "volume \(volume.id) was compacted while its files were read: try again")
-            }
-            guard entry.offset == record.offset, !entry.isDeleted,
-                acceptsOutdated || !volume.mayBeOutdated(record.header.id)
-            else { return nil }
             return try generation.data.read(
                 record.header.id, entry, loaded: cursor.bytes(of: record), inMemory: true)
         case .damage(let found):

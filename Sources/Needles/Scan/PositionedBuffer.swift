@@ -6,6 +6,11 @@ struct PositionedBuffer {
     /// The default window size in bytes.
     static let window = 1 << 20
 
+    /// The length of the next read, which doubles until it is that of the window.
+    private var readAhead = PositionedBuffer.window
+
+    mutating func limitReadAhead() { readAhead = 4096 }
+
     private(set) var buffer = ByteBuffer()
     private var start: UInt64 = 0
 
@@ -43,7 +48,8 @@ struct PositionedBuffer {
     ) throws(NeedleError) -> Int? {
         guard offset <= end, UInt64(count) <= end - offset else { return nil }
         if let index = index(of: offset, count: count) { return index }
-        let wanted = Int(min(UInt64(max(PositionedBuffer.window, count)), end - offset))
+        let wanted = Int(min(UInt64(max(readAhead, count)), end - offset))
+        readAhead = min(2 * readAhead, PositionedBuffer.window)
         buffer.clear()
         try readAppending(&buffer, file, at: offset, count: wanted)
         start = offset

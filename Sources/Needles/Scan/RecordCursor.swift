@@ -147,6 +147,39 @@ struct RecordCursor: Sendable {
         scanner.window.bytes(at: record.offset, count: Int(record.length))
     }
 
+    /// Returns the block checksums of the last step's record, if it is large and intact.
+    func blockRow(of record: ScannedRecord) -> BlockRow? {
+        guard record.dataLength > BlockRow.wholeFileBytes,
+            scanner.longChecksums.checksum == record.dataChecksum
+        else { return nil }
+        return BlockRow(
+            key: record.header.id, size: record.header.size, appendedAt: record.appendedAt,
+            scanner.longChecksums)
+    }
+
+    /// Returns the unverified header at the position, unless the last step has left a gap there.
+    mutating func peek() throws(NeedleError) -> RecordHeader? {
+        guard pendingGap == nil, let index = try scanner.load(position, RecordHeader.length) else {
+            return nil
+        }
+        return RecordHeader(scanner.window.buffer, at: index)
+    }
+
+    /// Passes a record whose metadata the caller has verified, without reading its data.
+    mutating func skip(_ needle: StoredNeedle) {
+        followsMetaCRC = needle.hasMetaCRC
+        scanner.skip(to: position + data.length(size: needle.recordSize))
+        limitReadAhead()
+    }
+
+    /// Makes the next read short, because the next record may be skipped.
+    mutating func limitReadAhead() { scanner.window.limitReadAhead() }
+
+    /// Continues in another view of the same file, up to a later end.
+    mutating func extend(to end: UInt64, in data: DataFile) {
+        scanner = RecordScanner(data, from: position, to: end)
+    }
+
     /// Describes the last step's intact file, if its fields are in memory and above suspicion.
     func file(_ record: ScannedRecord) -> (summary: RecordSummary, fields: FieldLayout)? {
         let size = Int(record.header.size)

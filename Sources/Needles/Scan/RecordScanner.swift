@@ -65,6 +65,9 @@ struct RecordScanner {
         case end
     }
 
+    /// The block checksums of the last data that was longer than the window.
+    private(set) var longChecksums = BlockChecksums()
+
     /// The earliest plausible append time (2011), in Unix nanoseconds.
     static let earliestTime: UInt64 = 1_300_000_000_000_000_000
     /// The latest plausible append time: one day from now.
@@ -91,7 +94,7 @@ struct RecordScanner {
     private var torn: [UInt64] = []
     /// Where the next record is expected.
     private(set) var position: UInt64
-    private(set) var window = PositionedBuffer()
+    var window = PositionedBuffer()
     var buffer: ByteBuffer { window.buffer }
 
     init(
@@ -464,12 +467,17 @@ struct RecordScanner {
     }
 
     /// Returns the checksum of data that reaches past the window, without moving the window.
-    private func longChecksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {
+    private mutating func longChecksum(at start: UInt64, length: UInt64) throws(NeedleError)
+        -> UInt32
+    {
         let index = window.index(of: start, count: 0) ?? buffer.readableBytes
         let known = min(UInt64(buffer.readableBytes - index), length)
-        return try data.checksum(
-            at: start + known, length: length - known,
-            continuing: window.checksum(at: index, count: Int(known)))
+        let loaded = buffer
+        var checksums = BlockChecksums()
+        checksums.append(loaded.readableBytesSpan.extracting(index..<index + Int(known)))
+        try checksums.append(start + known..<start + length, of: data.file)
+        longChecksums = checksums
+        return checksums.checksum
     }
 
     private mutating func checksum(at start: UInt64, length: UInt64) throws(NeedleError) -> UInt32 {

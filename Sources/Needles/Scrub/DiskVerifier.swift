@@ -76,7 +76,7 @@ struct DiskVerifier {
             volume.noteIntact(key, at: entry.offset, isFromDisk: true)
             return true
         }
-        data.forgetVerified(in: entry.offset..<entry.offset + 1)
+        data.verified.distrust(at: entry.offset)
         if case .intact = try volume.verdict(key, entry, in: data) {
             if try rewrite(key, entry) {
                 volume.noteIntact(key, at: entry.offset, isFromDisk: true)

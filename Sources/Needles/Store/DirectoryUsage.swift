@@ -14,6 +14,7 @@ final class DirectoryUsage: Sendable {
         var unusable = 0
         /// The number of volumes that can still grow.
         var growing = 0
+        var growingByCollection: [String: Int] = [:]
         /// The bytes that the growing volumes need to become full.
         var claimed: UInt64 = 0
         /// The space needed to compact the largest volume.
@@ -29,6 +30,7 @@ final class DirectoryUsage: Sendable {
     /// What one volume contributes to the totals.
     private struct Share: Equatable {
         let directory: Int
+        let collection: String
         var isUnusable = false
         var isThin = false
         var claimed: UInt64 = 0
@@ -37,6 +39,7 @@ final class DirectoryUsage: Sendable {
 
         init(_ slot: VolumeStore.Slot, fullSize: UInt64) {
             directory = slot.directory
+            collection = slot.name.collection
             var size = fullSize
             switch slot {
             case .open(let volume):
@@ -73,7 +76,11 @@ final class DirectoryUsage: Sendable {
             totals[number].taken += step
             if share.isThin { totals[number].thin += step }
             if share.isUnusable { totals[number].unusable += step }
-            if share.claimed > 0 { totals[number].growing += step }
+            if share.claimed > 0 {
+                totals[number].growing += step
+                let count = (totals[number].growingByCollection[share.collection] ?? 0) + step
+                totals[number].growingByCollection[share.collection] = count > 0 ? count : nil
+            }
             if isAdded {
                 totals[number].claimed += share.claimed
                 totals[number].deletes += share.needs.deletes

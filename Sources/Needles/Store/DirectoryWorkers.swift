@@ -7,6 +7,8 @@ struct DirectoryWorkers: Sendable {
     let monitor: DiskMonitor?
     let disk: any Disk
     let committers: WorkerPool
+    /// There are two threads that open volumes, so that one index rebuild delays no other volume.
+    let openers = WorkerPool(name: "open", upTo: 2)
     let maintainers = WorkerPool(name: "maintain", upTo: 2)
     /// The thread for periodic syncs, free-space measurements and scheduling checkpoints.
     let ticker = WorkerPool(name: "tick", count: 1)

@@ -296,17 +296,17 @@ final class Inventory: Sendable {
             text += DirectoryRecord.text([record])
             text += list.text
         }
-        var failures: [String] = []
-        for (number, directory) in configuration.directories.enumerated()
-        where isWritable(number, ids) {
+        let writable = configuration.directories.indices.filter { isWritable($0, ids) }
+        return writable.mapOnThreads { [configuration, text] number -> String? in
+            let directory = configuration.directories[number].path
             do throws(DiskError) {
                 try configuration.disk.replaceFile(
-                    "\(directory.path)/\(Inventory.name)", in: directory.path, with: text)
+                    "\(directory)/\(Inventory.name)", in: directory, with: text)
+                return nil
             } catch {
-                failures.append(error.description)
+                return error.description
             }
-        }
-        return failures
+        }.compactMap(\.self)
     }
 }
 

@@ -1,8 +1,11 @@
+import Locks
 import Model
 
 /// The slots of a store by volume id; every change of ``all`` is announced.
 struct SlotTable: Sendable {
     let changes: VolumeChanges
+    /// The open volumes again, which requests look up without the lock of the whole table.
+    let served = Striped<[VolumeID: Volume]>([:])
     private(set) var all: [VolumeID: VolumeStore.Slot] = [:]
     /// The slots of the volumes that are not open, which are normally few.
     private(set) var notOpen: [VolumeID: VolumeStore.Slot] = [:]
@@ -19,11 +22,14 @@ struct SlotTable: Sendable {
     init(changes: VolumeChanges) { self.changes = changes }
 
     var count: Int { all.count }
-    var openCount: Int { openIDs.elements.count }
 
     subscript(id: VolumeID) -> VolumeStore.Slot? {
         get { all[id] }
         set {
+            defer {
+                let volume = all[id]?.volume
+                _ = served.withLock(for: id) { exchange(&$0[id], with: volume) }
+            }
             undeleted.remove(id)
             if let old = exchange(&all[id], with: newValue) {
                 if notOpen.removeValue(forKey: id) == nil { openIDs.remove(id) }

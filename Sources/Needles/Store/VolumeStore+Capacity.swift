@@ -18,13 +18,14 @@ extension VolumeStore {
 
         /// The sort key for placement: the directory with the lowest value gets the next volume.
         ///
-        /// It compares growing volumes per usable byte. Ties go to more usable space, and then to
-        /// fewer volumes.
-        var load: (Double, Double, Int) {
+        /// It compares growing volumes per usable byte, first those of the same collection, which are
+        /// busy at the same time. Ties go to more usable space, and then to fewer volumes.
+        func load(for collection: String) -> (Double, Double, Double, Int) {
             // Round to 16 MiB. Directories on one disk are measured at slightly different times,
             // and should compare equal despite any writes in between.
             let bytes = Double(max(1, reading.usable >> 24)) / Double(sharers)
-            return (Double(totals.growing) / bytes, -bytes, taken)
+            let own = totals.growingByCollection[collection] ?? 0
+            return (Double(own) / bytes, Double(totals.growing) / bytes, -bytes, taken)
         }
     }
 
@@ -125,23 +126,29 @@ extension VolumeStore {
 
     /// Chooses a directory of `diskType` with room for a new volume of `bytes`.
     ///
-    /// It prefers disks that are neither crowded nor slow, and then the fewest growing volumes
-    /// per usable byte.
-    func chooseDirectory(_ diskType: String, _ bytes: UInt64, needsSlot: Bool = true)
+    /// It prefers disks that are neither crowded nor slow, then those that receive the fewest
+    /// copies, and then the fewest growing volumes per usable byte.
+    func chooseDirectory(
+        _ diskType: String, _ bytes: UInt64, for collection: String = "", needsSlot: Bool = true
+    )
         throws(NeedleError) -> Int
     {
         let wanted = diskType == "hdd" ? "" : diskType
-        var best: (number: Int, load: (Int, Double, Double, Int))?
+        var best: (number: Int, load: (Int, Int, Double, Double, Double, Int))?
+        let receiving = table.state.withLock { state in
+            state.incoming.map { state.slots[$0]?.directory }
+        }
         var problems: [String] = []
         let names = configuration.settingNames
         for (number, capacity) in capacities().enumerated() {
             let directory = configuration.directories[number]
             guard directory.diskType == wanted else { continue }
             let isSlow = workers[number].monitor?.isSlow == true
+            let (own, all, space, count) = capacity.load(for: collection)
             let load = (
                 2 * capacity.reading.report.crowding(withReplicaOf: bytes) + (isSlow ? 1 : 0),
-                capacity.load.0,
-                capacity.load.1, capacity.load.2
+                receiving.count { $0 == number },
+                own, all, space, count
             )
             if let problem = obstacle(in: number, capacity, bytes: bytes, needsSlot: needsSlot) {
                 problems.append("\(directory.path): \(problem)")

@@ -8,7 +8,7 @@ extension VolumeStore {
     /// The messages about what the store found at startup.
     public var startReport: [String] { table.state.withLock { $0.report } }
 
-    /// Opens the volumes of all directories, two at a time.
+    /// Opens the volumes of all directories, two at a time in each.
     ///
     /// `files` lists the file names of each directory, or is `nil` for an unusable directory.
     func openAll(_ files: [[String]?]) {
@@ -54,15 +54,26 @@ extension VolumeStore {
         }.sorted { $0.1.id < $1.1.id }
         let began = ContinuousClock.now
         let indexes = findIndexes()
+        var replicaFiles: [String: [Int]] = [:]
+        for (number, names) in files.enumerated() {
+            for file in names ?? [] where file.hasSuffix(".replica") {
+                replicaFiles[String(file.dropLast(".replica".count)), default: []].append(number)
+            }
+        }
         let besideData = files.map { VolumePaths.indexGenerations($0 ?? []) }
-        for (number, name) in unopened {
+        for (rank, (number, name)) in unopened.enumerated() {
             let directory = configuration.paths(number, name).indexDirectory
             let isElsewhere = directory != configuration.directories[number].path
             let hasStrayIndex = isElsewhere && besideData[number]["\(name)"] != nil
             let known: [UInt64]? = hasStrayIndex ? nil : indexes[directory]?["\(name)"] ?? []
             let places = duplicateDirectories[name.id] ?? [number]
             let hasNoIndex = known == [] && indexes[directory] != nil && places.count == 1
-            run(opening: { self.open(places, name, indexes: known, hasNoIndex: hasNoIndex) })
+            let holders = replicaFiles["\(name)"] ?? []
+            workers[number].openers.submit {
+                self.open(
+                    places, name, indexes: known, hasNoIndex: hasNoIndex, replicaFilesIn: holders,
+                    startingAfter: rank)
+            }
         }
         waitForOpening(since: began)
     }
@@ -111,21 +122,25 @@ extension VolumeStore {
     /// The volumes found at startup that are not open yet.
     public var openingVolumes: [VolumeID] { table.state.withLock { $0.unopened.sorted() } }
 
-    func open(_ places: [Int], _ name: VolumeName, indexes: [UInt64]?, hasNoIndex: Bool = false) {
+    /// Opens a volume; `holders` are the directories that have its replica file, if that is known.
+    ///
+    /// `count` is the number of volumes that the start opens first. Only the start is limited, so that
+    /// a replica that was just replaced can be reopened.
+    func open(
+        _ places: [Int], _ name: VolumeName, indexes: [UInt64]?, hasNoIndex: Bool = false,
+        replicaFilesIn holders: [Int]? = nil, startingAfter count: Int = 0
+    ) {
         var number = places[0]
         let slot: Slot
         var report: [String] = []
         do throws(NeedleError) {
-            // Only the start is limited, so that a replica that was just replaced can be reopened.
-            let count = table.state.withLock {
-                $0.unopened.contains(name.id) ? $0.slots.openCount : 0
-            }
+
             if let limit = configuration.volumeLimits.first(where: { count >= $0.existing }) {
                 throw .invalid(limit.refusal(at: count))
             }
             if places.count > 1 { number = try newest(places, name) }
             let directory = configuration.directories[number]
-            fetchReplicaFile(of: name, into: number)
+            fetchReplicaFile(of: name, into: number, from: holders ?? Array(workers.indices))
             let (volume, found) = try Volume.open(
                 paths: configuration.paths(number, name), environment: environment(number),
                 diskID: UInt32(number), diskType: directory.diskType,
@@ -165,11 +180,11 @@ extension VolumeStore {
 
     /// Moves a volume's ``ReplicaFile`` into directory `number`, if an operator moved the volume
     /// there from another data directory and left that file behind.
-    private func fetchReplicaFile(of name: VolumeName, into number: Int) {
+    private func fetchReplicaFile(of name: VolumeName, into number: Int, from others: [Int]) {
         let disk = configuration.disk
         let paths = configuration.paths(number, name)
         guard configuration.directories.count > 1, !disk.exists(paths.replica) else { return }
-        for other in configuration.directories.indices
+        for other in others
         where other != number && isInService(other)
             && workers[other].monitor?.isSlow != true
         {

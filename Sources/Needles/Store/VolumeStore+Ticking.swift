@@ -46,8 +46,11 @@ extension VolumeStore {
     ) {
         var pause = tickMilliseconds
         if case .interval(let milliseconds) = configuration.sync {
-            pause = max(1, min(pause, milliseconds))
+            // The interval is a whole number of ticks, and the nearest one syncs.
+            let ticks = 1 + (max(1, milliseconds) - 1) / pause
+            pause = max(1, milliseconds / ticks)
         }
+        var lastSync = ContinuousClock.now
         var sinceMeasurement = 0
         var sinceCheckpoint = 0
         // With a shared feed, a checkpoint round could take a change before its sync.
@@ -60,7 +63,10 @@ extension VolumeStore {
         while true {
             usleep(UInt32(pause) * 1000)
             guard !table.state.withLock({ $0.isClosed }) else { return }
-            if case .interval = configuration.sync {
+            if case .interval(let milliseconds) = configuration.sync,
+                .now - lastSync > .milliseconds(milliseconds - pause / 2)
+            {
+                lastSync = .now
                 for volume in table.volumes(syncFeed.take(), in: number) {
                     try? volume.syncIfDirty()
                 }

@@ -6,14 +6,13 @@ import Locks
 extension VolumeStore {
     /// Returns the volume if it is open.
     public func volume(_ id: VolumeID) -> Volume? {
-        table.state.withLock { state in
-            if case .open(let volume)? = state.slots[id] { volume } else { nil }
-        }
+        served.withLock(for: id) { $0[id] }
     }
 
     /// Returns the volume, or the reason why it is unavailable.
     public func lookup(_ id: VolumeID) -> VolumeLookup {
-        table.state.withLock { state in
+        if let volume = volume(id) { return .open(volume) }
+        return table.state.withLock { state in
             switch state.slots[id] {
             case .open(let volume)?: .open(volume)
             case .opening?: state.incoming.contains(id) ? .absent : .opening
@@ -35,7 +34,7 @@ extension VolumeStore {
     /// Returns the position of a volume's directory in the configuration, even if the volume is not
     /// open.
     package func directory(of id: VolumeID) -> Int? {
-        table.state.withLock { $0.slots[id]?.directory }
+        volume(id)?.directory ?? table.state.withLock { $0.slots[id]?.directory }
     }
 
     /// The open volumes, sorted by id.
@@ -80,7 +79,7 @@ extension VolumeStore {
     /// Reserves the id of a new volume, and chooses a directory with room for `bytes`.
     func take(
         _ id: VolumeID, collection: String, diskType: String, bytes: UInt64 = 0,
-        needsSlot: Bool = true
+        needsSlot: Bool = true, isIncoming: Bool = false
     ) throws(NeedleError) -> (directory: Int, VolumeName) {
         guard VolumeName.isValid(collection: collection) else {
             throw .invalid("invalid collection name \"\(collection)\"")
@@ -89,15 +88,9 @@ extension VolumeStore {
         if let unserved = unservedVolume(id) {
             throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
-        let number = try chooseDirectory(diskType, bytes, needsSlot: needsSlot)
-        let count = try table.state.withLock { state throws(NeedleError) -> Int in
-            guard !state.isClosed else { throw .closed(id) }
-            guard state.slots[id] == nil else { throw .exists(id) }
-            if let refusal = configuration.refusalOfNewVolume(at: state.slots.count) {
-                throw .diskFull("no room for another volume: \(refusal)")
-            }
-            state.slots[id] = .opening(directory: number, name)
-            return state.slots.count
+        let (number, count) = try placing.withLock { _ throws(NeedleError) in
+            let number = try chooseDirectory(diskType, bytes, for: collection, needsSlot: needsSlot)
+            return (number, try reserve(name, in: number, isIncoming: isIncoming))
         }
         table.closeWithdrawn(id)
         // The masters now stop asking for volumes, so the log has to say why.
@@ -105,6 +98,22 @@ extension VolumeStore {
             logger.warning("\(refusal)")
         }
         return (number, name)
+    }
+
+    /// Takes a new volume's slot, and returns the number of slots that are then taken.
+    private func reserve(_ name: VolumeName, in number: Int, isIncoming: Bool) throws(NeedleError)
+        -> Int
+    {
+        try table.state.withLock { state throws(NeedleError) in
+            guard !state.isClosed else { throw .closed(name.id) }
+            guard state.slots[name.id] == nil else { throw .exists(name.id) }
+            if let refusal = configuration.refusalOfNewVolume(at: state.slots.count) {
+                throw .diskFull("no room for another volume: \(refusal)")
+            }
+            state.slots[name.id] = .opening(directory: number, name)
+            if isIncoming { state.incoming.insert(name.id) }
+            return state.slots.count
+        }
     }
 
     /// Deletes a volume and its files, even if it failed to open.

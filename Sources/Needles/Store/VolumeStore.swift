@@ -93,9 +93,6 @@ public final class VolumeStore: Sendable {
         }
     }
 
-    /// The number of threads that open volumes at startup.
-    static let openers = 2
-
     let configuration: StoreConfiguration
     /// Decides by which time expired files may be destroyed.
     package let clock = TrustedClock()
@@ -108,6 +105,10 @@ public final class VolumeStore: Sendable {
     public let maintenance: MaintenanceBudget
     let logger: Logger
     let table: Table
+    /// See ``SlotTable/served``.
+    let served: Striped<[VolumeID: Volume]>
+    /// Keeps two new volumes from both choosing the directory that is idle.
+    let placing = Mutex(())
     /// The thread pools, indexed by directory.
     let workers: [DirectoryWorkers]
     /// The threads for reads that may wait for a base.
@@ -116,11 +117,12 @@ public final class VolumeStore: Sendable {
     package let baseReaders: WorkerPool
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
+
     /// How maintenance writes large files; `nil` if direct I/O is switched off.
     package var bulkPolicy: BulkWriter.Policy? { bypass?.bulkPolicy }
     /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
-    private let opener: WorkerPool
+
     private let locks: Mutex<[DirectoryLock]>
     /// The server's persistent id, which is the id of its first usable directory.
     public let serverID: String
@@ -166,6 +168,7 @@ public final class VolumeStore: Sendable {
         self.logger = logger
         let table = Table()
         self.table = table
+        served = table.state.withLock { $0.slots.served }
         let found = try VolumeStore.open(configuration, inventory)
         let usable = found.compactMap { try? $0.get() }
         let workers = configuration.directories.map { DirectoryWorkers($0.path, configuration) }
@@ -177,12 +180,14 @@ public final class VolumeStore: Sendable {
         serverID = usable[0].id
         directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
-        bypass = CacheBypass(bytesPerSecond: configuration.cachedBytesPerSecond)
+
+        bypass = CacheBypass(
+            bytesPerSecond: configuration.cachedBytesPerSecond, directories: workers.count)
         baseReaders =
             configuration.bases == nil
             ? WorkerPool(name: "base", count: 0)
-            : WorkerPool(name: "base", upTo: 64, waitingLimit: 4096)
-        opener = WorkerPool(name: "open", count: VolumeStore.openers)
+            : WorkerPool(name: "base", upTo: max(64, 8 * workers.count), waitingLimit: 4096)
+
         recorder = WorkerPool(name: "inventory", count: 1)
         for (directory, failure) in zip(configuration.directories, space.failures) {
             guard let failure else { continue }
@@ -193,7 +198,7 @@ public final class VolumeStore: Sendable {
         warnAboutNetworkFileSystems()
         openAll(recoverMoves(found.map { try? $0.get().files }))
         space.measureAll()
-        for number in workers.indices { space.restoreReserve(number) }
+        _ = space.fileSystems.mapOnThreads { [space] in $0.forEach(space.restoreReserve) }
         beginInventory()
         beginTicking()
     }
@@ -202,19 +207,16 @@ public final class VolumeStore: Sendable {
     private static func open(
         _ configuration: StoreConfiguration, _ inventory: Inventory?
     ) throws(NeedleError) -> [Result<UsableDirectory, NeedleError>] {
-        var found: [Result<UsableDirectory, NeedleError>] = []
-        var failures: [NeedleError] = []
-        for directory in configuration.directories {
-            do throws(NeedleError) {
-                found.append(
-                    .success(
-                        try UsableDirectory(directory, configuration.disk, inventory: inventory)))
-            } catch {
-                // A locked directory is fatal, because another server may be using the same `-dir`.
-                if case .inUse = error { throw error }
-                found.append(.failure(error))
-                failures.append(error)
+        let found = configuration.directories.mapOnThreads { directory in
+            Result { () throws(NeedleError) in
+                try UsableDirectory(directory, configuration.disk, inventory: inventory)
             }
+        }
+        var failures: [NeedleError] = []
+        for case .failure(let error) in found {
+            // A locked directory is fatal, because another server may be using the same `-dir`.
+            if case .inUse = error { throw error }
+            failures.append(error)
         }
         guard failures.count < found.count else { throw failures[0] }
         return found
@@ -277,8 +279,6 @@ public final class VolumeStore: Sendable {
             now: { [clock] in clock.noting(WallClock.nanoseconds) }, clock: clock)
     }
 
-    func run(opening job: @escaping @Sendable () -> Void) { opener.submit(job) }
-
     /// Completes queued writes, checkpoints, writes SeaweedFS index files and releases the locks.
     ///
     /// Blocks.
@@ -297,7 +297,7 @@ public final class VolumeStore: Sendable {
         defer { table.hasEnded.store(true, ordering: .relaxed) }
         let all = Array(workers.indices)
         _ = finish(across: all) { [self] in
-            opener.shutdown()
+            for own in workers { own.openers.shutdown() }
             recorder.shutdown()
             inventory?.update(table, ids: directoryIDs, now: clock.time)
         }

@@ -39,6 +39,8 @@ final class ObjectWatch: Sendable {
     var failedOffset: UInt64? { state.withLock { $0.failedRead?.offset } }
     var changedKeys: [NeedleKey] { state.withLock { $0.changed.sorted() } }
 
+    func hasChanged(_ key: NeedleKey) -> Bool { state.withLock { $0.changed.contains(key) } }
+
     /// Returns the worst fault: a loss, else an unreachable store, else a pending check.
     private func fault(in state: State) -> ObjectFault? {
         let all = [

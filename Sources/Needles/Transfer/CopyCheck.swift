@@ -73,11 +73,13 @@ struct CopyCheck {
     ///
     /// Returns `nil` to leave the indexing to the normal opening of the volume. This happens if the
     /// `.idx` is unusable. It also happens for an intact copy from SeaweedFS, if
-    /// `origin.keepsIndex` is set. The records are read through `view`, if there is one.
+    /// `origin.keepsIndex` is set. The records are read through `view`, if there is one, and only
+    /// those after `prefix`, which the source's index must cover.
     init?(
         _ file: any DiskFile, rows: any DiskFile, paths: VolumePaths, origin: CopyOrigin,
         now: UInt64, bases: BaseProvider? = nil, summarizes: Bool = false, meter: PassMeter? = nil,
-        reading view: UncachedFile? = nil, on target: any Disk = PosixDisk()
+        reading view: UncachedFile? = nil, after prefix: IntactPrefix? = nil,
+        on target: any Disk = PosixDisk()
     ) throws(NeedleError) {
         let id = paths.name.id
         let data = try DataFile.open(file, of: paths.name, bases: bases)
@@ -94,17 +96,22 @@ struct CopyCheck {
             let rows = try LegacyIndex(
                 received: rows, data: data, length: length, mayBeEmpty: hasLoss)
         else {
+            prefix?.builder.index.close()
+            CopyCheck.discard(paths)
             return nil
         }
-        CopyCheck.discard(paths)
-        try VolumeStore.makeDirectories(CopyCheck.folder(paths))
-        let index = try NeedleIndex(volume: id, path: CopyCheck.folder(paths) + "/index")
-        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var builder: IndexBuilder
+        if let prefix {
+            builder = prefix.builder
+            builder.data = data
+        } else {
+            builder = IndexBuilder(index: try CopyCheck.makeIndex(paths), data: data, from: nil)
+        }
         var scan = try CopyScan(
             view.map(data.view) ?? data, length: length, rows: rows, indexed: origin.indexedLength)
-        try scan.run(into: &builder, summarizes: summarizes, meter: meter)
+        try scan.run(into: &builder, after: prefix?.cursor, summarizes: summarizes, meter: meter)
         guard origin.indexedLength != nil || scan.skipped.all > 0 || !origin.keepsIndex else {
-            index.close()
+            builder.index.close()
             CopyCheck.discard(paths)
             return nil
         }
@@ -127,6 +134,13 @@ struct CopyCheck {
     /// Returns the temporary directory for the new index, which the next startup removes.
     private static func folder(_ paths: VolumePaths) -> String {
         "\(paths.indexDirectory)/\(paths.name).lmdb\(VolumePaths.incomingSuffix)"
+    }
+
+    /// Creates the empty index of a check.
+    static func makeIndex(_ paths: VolumePaths) throws(NeedleError) -> NeedleIndex {
+        discard(paths)
+        try VolumeStore.makeDirectories(folder(paths))
+        return try NeedleIndex(volume: paths.name.id, path: folder(paths) + "/index")
     }
 
     /// Removes the temporary files of a check.

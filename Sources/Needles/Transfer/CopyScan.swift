@@ -73,12 +73,19 @@ struct CopyScan {
     /// Scans the whole file and adds its records to `builder`.
     ///
     /// `summarizes` adds their fingerprints, which saves a new replica from reading them again.
-    mutating func run(into builder: inout IndexBuilder, summarizes: Bool, meter: PassMeter?)
+    /// `resumed` is the cursor of an ``IntactPrefix`` that `builder` already has.
+    mutating func run(
+        into builder: inout IndexBuilder, after resumed: RecordCursor?, summarizes: Bool,
+        meter: PassMeter?
+    )
         throws(NeedleError)
     {
         meter?.begin(total: data.thin?.localOffset(length) ?? length)
-        try builder.applyBase(meter: meter)
-        var cursor = RecordCursor(data, from: end, to: length)
+        if resumed == nil { try builder.applyBase(meter: meter) }
+        var cursor = resumed ?? RecordCursor(data, from: end, to: length)
+        cursor.extend(to: length, in: data)
+        meter?.advance(by: cursor.position - end)
+        end = cursor.position
         while true {
             let step = try cursor.next { (offset) throws(NeedleError) in try boundaries(at: offset)
             }
@@ -94,7 +101,7 @@ struct CopyScan {
                     if !disputed.isEmpty { disputed[record.header.id] = nil }
                 }
                 if end >= indexed { newer.insert(record.header.id) }
-                try builder.apply(record, summary: summarizes ? summary(of: record, cursor) : nil)
+                try Self.index(record, of: cursor, into: &builder, summarizes: summarizes)
             case .record(let record):
                 try leaveOut(record.offset..<record.end, record)
             case .damage(let damage):
@@ -107,7 +114,16 @@ struct CopyScan {
         }
     }
 
-    private func summary(of record: ScannedRecord, _ cursor: borrowing RecordCursor)
+    /// Indexes the intact record that `cursor` has just returned.
+    static func index(
+        _ record: ScannedRecord, of cursor: borrowing RecordCursor,
+        into builder: inout IndexBuilder, summarizes: Bool
+    ) throws(NeedleError) {
+        try builder.apply(record, summary: summarizes ? summary(of: record, cursor) : nil)
+        if let row = cursor.blockRow(of: record) { builder.add(row) }
+    }
+
+    private static func summary(of record: ScannedRecord, _ cursor: borrowing RecordCursor)
         -> RecordSummary?
     {
         guard !record.isDelete else { return .tombstone(at: record.appendedAt) }

@@ -17,6 +17,7 @@ public final class IncomingVolume: Sendable {
     private let older: Volume?
     private let file: any DiskFile
     private let writer: BulkWriter
+    private let receipt: Mutex<ReceiptScan?>
     private let index: any DiskFile
     private let expected: Atomic<UInt64>
     private var length: UInt64 { expected.load(ordering: .acquiring) }
@@ -34,7 +35,7 @@ public final class IncomingVolume: Sendable {
 
     init(
         _ store: VolumeStore, directory: Int, _ name: VolumeName, length: UInt64,
-        replacing older: Volume? = nil
+        replacing older: Volume? = nil, scansOnReceipt: Bool = false
     ) throws(NeedleError) {
         self.store = store
         self.directory = directory
@@ -57,6 +58,7 @@ public final class IncomingVolume: Sendable {
             throw NeedleError(error)
         }
         writer = BulkWriter(file, store.bulkPolicy)
+        receipt = Mutex(scansOnReceipt ? ReceiptScan(of: file, end: length, paths: paths) : nil)
     }
 
     /// Raises the expected length of the data file after the source has appended to it.
@@ -77,6 +79,7 @@ public final class IncomingVolume: Sendable {
     public func write(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try require(bytes, at: offset, within: length)
         try disk { () throws(DiskError) in try unsafe writer.write(bytes.span.bytes, at: offset) }
+        receipt.withLock { $0 }?.view.add(bytes, at: offset)
     }
 
     /// Writes a piece of the source's `.idx`.
@@ -115,11 +118,20 @@ public final class IncomingVolume: Sendable {
                     file, rows: index, paths: paths, origin: origin,
                     now: store.environment(directory).now(), bases: store.configuration.bases,
                     summarizes: origin.indexedLength != nil, meter: checkMeter,
-                    reading: writer.isDirect ? UncachedFile(scanning: file, end: found) : nil)
+                    reading: writer.isDirect ? UncachedFile(scanning: file, end: found) : nil,
+                    after: takePrefix(coveredTo: origin.indexedLength))
                 checked.isDone = true
             }
             return Set((checked.check?.damaged ?? [:]).keys)
         }
+    }
+
+    /// Ends the scan on receipt, and returns its result if the source's index covers all of it.
+    private func takePrefix(coveredTo indexed: UInt64?) -> IntactPrefix? {
+        guard let prefix = receipt.withLock({ $0.take() })?.finish() else { return nil }
+        if prefix.cursor.position <= (indexed ?? 0) { return prefix }
+        prefix.builder.index.close()
+        return nil
     }
 
     /// Replaces a file that ``check(_:)`` found damaged with its whole record from another replica.
@@ -221,6 +233,7 @@ public final class IncomingVolume: Sendable {
     public func abandon() {
         guard !isServed.load(ordering: .acquiring) else { return }
         checked.withLock { $0.check = nil }
+        _ = takePrefix(coveredTo: nil)
         CopyCheck.discard(paths)
         if let older { return leave(older) }
         let disk = store.configuration.disk
@@ -292,10 +305,13 @@ extension VolumeStore {
                 over: older, collection: collection, diskType: diskType, length: length)
         }
         let (directory, name) = try take(
-            id, collection: collection, diskType: diskType, bytes: length, needsSlot: !isThin)
-        _ = table.state.withLock { $0.incoming.insert(id) }
+            id, collection: collection, diskType: diskType, bytes: length, needsSlot: !isThin,
+            isIncoming: true)
         do throws(NeedleError) {
-            return try IncomingVolume(self, directory: directory, name, length: length)
+            // Only the leader is sure to verify the copy on its disk before it deletes another.
+            return try IncomingVolume(
+                self, directory: directory, name, length: length,
+                scansOnReceipt: isForLeader && !isThin)
         } catch {
             table.state.withLock { state in
                 state.slots[id] = nil

@@ -20,7 +20,7 @@ final class CacheBypass: Sendable {
 
     /// The number of bytes by which a burst may exceed the rate and still be cached.
     static let burstBytes = 64 << 20
-    /// The number of concurrent direct writes at which the disk counts as busy.
+    /// The number of concurrent direct writes at which a disk counts as busy.
     static let busyWrites = 4
 
     private struct State {
@@ -35,14 +35,16 @@ final class CacheBypass: Sendable {
 
     private let bytesPerSecond: Double
     private let sizes: Sizes
+    private let directories: Int
     private let state = Mutex(State())
 
     /// Creates a bypass for upload rates above `bytesPerSecond`; returns `nil` for 0, which
     /// disables bypassing.
-    init?(bytesPerSecond: Int, sizes: Sizes = Sizes()) {
+    init?(bytesPerSecond: Int, directories: Int = 1, sizes: Sizes = Sizes()) {
         guard bytesPerSecond > 0 else { return nil }
         self.bytesPerSecond = Double(bytesPerSecond)
         self.sizes = sizes
+        self.directories = directories
     }
 
     /// How copies, compactions and shards are written, which no client is about to read.
@@ -103,7 +105,9 @@ final class CacheBypass: Sendable {
     /// Counts a direct write and returns its buffer, or `nil` if the write must use the cache.
     private func beginWrite(syncFollows: Bool) -> DirectBuffer? {
         let isAdmitted = state.withLock { state in
-            guard syncFollows || state.writes < CacheBypass.busyWrites else { return false }
+            guard syncFollows || state.writes < CacheBypass.busyWrites * directories else {
+                return false
+            }
             state.writes += 1
             return true
         }

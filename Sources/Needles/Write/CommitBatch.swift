@@ -198,6 +198,7 @@ struct CommitBatch: ~Copyable {
         case .bytes: (size, time) = try stage(write, offset, now)
         case .spool(let spool): (size, time) = try append(write, spool, offset, now)
         }
+        if size > BlockRow.wholeFileBytes { saveBlockRow(of: write, size: size, time: time) }
         assert(kept != nil || time > counts.lastAppend, "append times increase")
         assert(position == offset + data.length(size: size), "a record is as long as its size says")
         count(write.key, old, offset, data.length(size: size), isDelete: false, time)
@@ -213,6 +214,19 @@ struct CommitBatch: ~Copyable {
         let needle = Staged(entry: IndexEntry(offset: offset, size: size), cookie: write.cookie)
         set(write.key, needle, replacing: old, fingerprint, time: time)
         return size
+    }
+
+    /// Keeps a large file's block checksums; if the batch fails, they match no record.
+    private func saveBlockRow(of write: Operation.Write, size: UInt32, time: UInt64) {
+        var checksums = BlockChecksums()
+        switch write.content.body {
+        case .spool(let spool): checksums = spool.blockChecksums
+        case .bytes(let bytes):
+            guard bytes.readableBytes > BlockRow.wholeFileBytes else { return }
+            checksums.append(bytes.readableBytesSpan)
+        }
+        let stored = data.version == 3 ? time : 0
+        BlockRow(key: write.key, size: size, appendedAt: stored, checksums).map(volume.save)
     }
 
     /// Encodes the record of an in-memory body into the buffer.

@@ -141,21 +141,33 @@ struct Committer: ~Copyable, Sendable {
     }
 
     /// Commits until the queue is empty; operations that arrive during a batch form the next one.
+    ///
+    /// If other volumes wait for a thread, this one queues behind them after each round.
     private func drain(for volume: Volume) {
         var operations: [Operation] = []
+        var hasHadTurn = false
         while true {
-            queue.withLock { queue in
-                queue.takeAll(into: &operations)
+            let yields = queue.withLock { queue in
+                if hasHadTurn, !queue.operations.isEmpty, volume.environment.committers.isContended
+                {
+                    return true
+                }
+                queue.takeRound(into: &operations)
                 if operations.isEmpty { queue.isScheduled = false }
+                return false
+            }
+            if yields {
+                return volume.environment.committers.submit { volume.committer.drain(for: volume) }
             }
             guard !operations.isEmpty else { return }
+            hasHadTurn = true
             run(&operations, for: volume)
         }
     }
 
     /// Runs the operations in order, and empties the array.
     ///
-    /// A batch ends before exclusive work, or at the size that bounds its write buffer.
+    /// A batch ends before exclusive work or a long copy, or at the size that bounds its write buffer.
     private func run(_ operations: inout [Operation], for volume: Volume) {
         var next = 0
         while next < operations.count {
@@ -168,6 +180,7 @@ struct Committer: ~Copyable, Sendable {
             var bytes = 0
             while next < operations.count, bytes < CommitBatch.bytes, !operations[next].isExclusive
             {
+                if next > first, operations[next].isLong { break }
                 bytes += operations[next].bytesInMemory
                 next += 1
             }

@@ -15,6 +15,8 @@ struct OperationQueue {
     var bytes = 0
     /// The number of queued operations that may block, and so cannot run on the caller's thread.
     var blockingCount = 0
+    /// Whether any queued operation ``Operation/isLong``.
+    private var hasLongCopy = false
     /// Whether a thread is draining the queue, or is about to.
     var isScheduled = false
     var isClosed = false
@@ -35,6 +37,7 @@ struct OperationQueue {
         else { return false }
         bytes += operation.bytesInMemory
         if !isInline { blockingCount += 1 }
+        if operation.isLong { hasLongCopy = true }
         operations.append(operation)
         return true
     }
@@ -48,11 +51,38 @@ struct OperationQueue {
         return all.filter { !$0.isExclusive }
     }
 
+    /// Like ``takeAll(into:)``, but takes at most one long copy, and puts it last.
+    ///
+    /// A short change thus waits for one large upload, and not for all. It never overtakes
+    /// exclusive work, or a change of its own key.
+    mutating func takeRound(into taken: inout [Operation]) {
+        guard hasLongCopy else { return takeAll(into: &taken) }
+        var all: [Operation] = []
+        takeAll(into: &all)
+        var waitingKeys: Set<NeedleKey> = []
+        var isBarred = false
+        for operation in all {
+            if operation.isExclusive, !operations.isEmpty { isBarred = true }
+            let key = operation.key
+            if isBarred || operation.isLong || key.map(waitingKeys.contains) == true {
+                operations.append(operation)
+                if let key { waitingKeys.insert(key) }
+            } else {
+                taken.append(operation)
+            }
+        }
+        taken.append(operations.removeFirst())
+        bytes = operations.reduce(0) { $0 + $1.bytesInMemory }
+        blockingCount = operations.count
+        hasLongCopy = operations.contains(where: \.isLong)
+    }
+
     /// Moves all operations into the empty array `taken`, and reuses that array's memory.
     mutating func takeAll(into taken: inout [Operation]) {
         precondition(taken.isEmpty, "operations would be queued a second time")
         bytes = 0
         blockingCount = 0
+        hasLongCopy = false
         // Return early, so that polling an empty queue does not reallocate the array.
         guard !operations.isEmpty else { return }
         swap(&operations, &taken)
@@ -74,6 +104,7 @@ enum Operation: Sendable {
         let cookie: UInt32
         let content: NeedleContent
         let bytesInMemory: Int
+        let isLong: Bool
         let checksum: UInt32
         let forceSync: Bool
         /// Whether the write should bypass the page cache; see ``CacheBypass``.
@@ -95,6 +126,7 @@ enum Operation: Sendable {
                 if case .bytes(let buffer) = content.body {
                     buffer.readableBytes + OperationQueue.overheadBytes
                 } else { 64 }
+            isLong = content.body.length > CommitBatch.bytes
             self.content = content
             self.checksum = checksum
             self.forceSync = forceSync
@@ -139,6 +171,18 @@ enum Operation: Sendable {
         case .write(let write): write.content.body.length
         case .copy(let copy): copy.body?.length
         case .delete, .exclusive: nil
+        }
+    }
+
+    /// Whether the operation is a client's write that is larger than a whole batch of others.
+    var isLong: Bool { if case .write(let write) = self { write.isLong } else { false } }
+
+    var key: NeedleKey? {
+        switch self {
+        case .write(let write): write.key
+        case .delete(let delete): delete.key
+        case .copy(let copy): copy.change.key
+        case .exclusive: nil
         }
     }
 

@@ -9,7 +9,7 @@ import Locks
 public final class Spool: Sendable {
     let file: any DiskFile
     private let closers: WorkerPool
-    private let progress = Mutex((length: UInt64(0), checksum: UInt32(0)))
+    private let progress = Mutex(BlockChecksums())
 
     /// Creates a spool in the empty `file`; the pool `closers` frees its disk space after use.
     init(file: any DiskFile, closers: WorkerPool) {
@@ -31,12 +31,7 @@ public final class Spool: Sendable {
     public func append(_ bytes: ByteBuffer) throws(NeedleError) {
         let start = progress.withLock { $0.length }
         try disk { () throws(DiskError) in try file.write(bytes.readableBytesSpan, at: start) }
-        let crc = CRC32C.checksum(
-            bytes.readableBytesSpan, continuing: progress.withLock { $0.checksum })
-        progress.withLock {
-            $0.length += UInt64(bytes.readableBytes)
-            $0.checksum = crc
-        }
+        progress.withLock { $0.append(bytes.readableBytesSpan) }
     }
 
     package func append(bytes: [UInt8]) throws(NeedleError) { try append(ByteBuffer(bytes: bytes)) }
@@ -46,6 +41,8 @@ public final class Spool: Sendable {
 
     /// CRC-32C of the bytes so far.
     public var checksum: UInt32 { progress.withLock { $0.checksum } }
+
+    var blockChecksums: BlockChecksums { progress.withLock { $0 } }
 
     /// Reads `count` bytes at `offset`, or fewer at the end of the file.
     ///

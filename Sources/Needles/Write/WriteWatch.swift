@@ -35,14 +35,16 @@ final class WriteWatch: Sendable {
 
     /// Returns whether a verification that began at `time` is still valid.
     func isFresh(_ time: UInt64) -> Bool {
-        WriteWatch.now < time + WriteWatch.lifetime && time >= checkForChanges()
+        WriteWatch.isRecent(time) && time >= checkForChanges()
     }
+
+    static func isRecent(_ time: UInt64) -> Bool { now < time + lifetime }
 
     /// Called before an append, which changes the file's times but no verified byte.
     /// - Returns: whether the caller must call ``endOwnWrite()`` after the append.
     func beginOwnWrite() -> Bool {
         let time = latest.load(ordering: .relaxed)
-        guard time > 0, WriteWatch.now < time + WriteWatch.lifetime else { return false }
+        guard time > 0, WriteWatch.isRecent(time) else { return false }
         _ = checkForChanges()
         return true
     }

@@ -129,14 +129,11 @@ package final class BulkWriter: Sendable {
             let range = staged
             let offset = end - UInt64(staged.count)
             staged = range.lowerBound == 0 ? range.upperBound..<range.upperBound : 0..<0
-            // A simulated file has no descriptor, and its run must not depend on threads.
-            guard policy?.writesBehind == true, file.systemDescriptor != nil else {
+            guard policy?.writesBehind == true else {
                 try direct.write(pages: range, at: offset)
                 return
             }
-            pending = BackgroundCall(name: "write-behind") { () throws(DiskError) in
-                try direct.write(pages: range, at: offset)
-            }
+            pending = try direct.writeBehind(pages: range, at: offset)
         }
 
         private mutating func writeCached(_ bytes: UnsafeRawBufferPointer) throws(DiskError) {

@@ -27,32 +27,70 @@ package struct DirectWriter: Sendable {
     }
 
     /// Copies the first `length` bytes of `source` to a range that the caller has reserved.
+    ///
+    /// One half of the buffer fills while the other is written.
     package func copy(
         from source: any DiskFile, to offset: UInt64, length: UInt64
     ) throws(DiskError) {
-        try write(count: Int(length), at: offset) { (range) throws(DiskError) in
-            let piece = unsafe UnsafeMutableRawBufferPointer(rebasing: buffer.bytes[..<range.count])
-            let count = try unsafe source.read(into: piece, at: UInt64(range.lowerBound))
-            guard count == range.count else {
+        let half = buffer.geometry.halfBytes
+        var pending: BackgroundCall<Void>?
+        // The caller may truncate the file or reuse the buffer, so no write may outlive this call.
+        defer { try? pending?.wait() }
+        var start = 0
+        var done = 0
+        while done < length {
+            let position = offset + UInt64(done)
+            let (count, isWhole) = piece(at: position, left: Int(length) - done, largest: half)
+            let range = start..<start + count
+            let bytes = unsafe UnsafeMutableRawBufferPointer(rebasing: buffer.bytes[range])
+            guard try unsafe source.read(into: bytes, at: UInt64(done)) == count else {
                 throw DiskError(call: "pread", path: source.path, code: EIO)
             }
+            try pending.take()?.wait()
+            if isWhole {
+                pending = try writeBehind(pages: range, at: position)
+            } else {
+                try unsafe file.write(UnsafeRawBufferPointer(bytes).bytes, at: position)
+            }
+            start = half - start
+            done += count
         }
+        try pending.take()?.wait()
+    }
+
+    /// Starts to write whole pages of the buffer; returns `nil` if they are already written.
+    func writeBehind(pages: Range<Int>, at offset: UInt64) throws(DiskError) -> BackgroundCall<
+        Void
+    >? {
+        // A simulated file has no descriptor, and its run must not depend on threads.
+        guard file.systemDescriptor != nil else {
+            try write(pages: pages, at: offset)
+            return nil
+        }
+        return BackgroundCall(name: "write-behind") { () throws(DiskError) in
+            try write(pages: pages, at: offset)
+        }
+    }
+
+    /// Returns the length of the next write, and whether it consists of whole pages.
+    private func piece(at position: UInt64, left: Int, largest: Int) -> (count: Int, isWhole: Bool)
+    {
+        let page = buffer.geometry.pageBytes
+        let intoPage = Int(position % UInt64(page))
+        guard intoPage == 0, left >= page else { return (min(left, page - intoPage), false) }
+        return (min(left - left % page, largest), true)
     }
 
     /// Writes `total` bytes in pieces; `fill` puts a range of them at the start of the buffer.
     private func write(
         count total: Int, at offset: UInt64, fill: (Range<Int>) throws(DiskError) -> Void
     ) throws(DiskError) {
-        let page = buffer.geometry.pageBytes
         let largest = buffer.geometry.pieceBytes
         var isRefused = false
         var done = 0
         while done < total {
             let position = offset + UInt64(done)
-            let left = total - done
-            let intoPage = Int(position % UInt64(page))
-            let isWhole = intoPage == 0 && left >= page
-            let count = isWhole ? min(left - left % page, largest) : min(left, page - intoPage)
+            let (count, isWhole) = piece(at: position, left: total - done, largest: largest)
             try fill(done..<done + count)
             if isWhole, !isRefused {
                 isRefused = try !write(pages: 0..<count, at: position)

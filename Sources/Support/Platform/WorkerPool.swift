@@ -78,6 +78,9 @@ public final class WorkerPool: Sendable {
     /// The number of queued jobs, and the total number of jobs refused so far.
     package var load: (waiting: Int, refused: Int) { shared.load }
 
+    /// Whether a job is waiting for a thread, so that a long job should let it take a turn.
+    package var isContended: Bool { shared.isContended }
+
     /// Runs a job on the pool and returns its result.
     ///
     /// Throws ``PoolStopped`` after ``shutdown()``, and `PoolBusy` if the pool refuses the job.
@@ -153,6 +156,8 @@ public final class WorkerPool: Sendable {
     }
 
     var load: (waiting: Int, refused: Int) { locked { (jobs.count - next, refused) } }
+
+    var isContended: Bool { locked { !stopped && jobs.count - next > idle } }
 
     /// Queues a job, or returns the reason for refusing it.
     func push(_ job: Job) -> (any Error)? {

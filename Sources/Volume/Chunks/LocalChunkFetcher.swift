@@ -27,6 +27,9 @@ struct LocalChunkFetcher: ChunkFetcher {
         self.remote = remote
     }
 
+    /// How much of each chunk is verified before any of it is sent.
+    var extent = ReadExtent.whole
+
     /// The same fetcher, which also finds deleted chunks that have not been vacuumed.
     var includingDeleted: LocalChunkFetcher {
         var fetcher = self
@@ -242,7 +245,8 @@ struct LocalChunkFetcher: ChunkFetcher {
         // A paused download keeps its chunk open, so a large one must not be in memory.
         try Self.find(chunk) {
             try volume.read(
-                chunk.key, cookie: chunk.cookie, includeDeleted: includesDeleted, streamsBase: true)
+                chunk.key, cookie: chunk.cookie, includeDeleted: includesDeleted, streamsBase: true,
+                extent: extent)
         }
     }
 

@@ -1,6 +1,7 @@
+import Needles
 extension ContentType {
     /// The number of leading bytes that are examined.
-    static let sniffBytes = 512
+    static let sniffBytes = FileBody.frontBytes
 
     /// Detects the type from a file's first bytes, defaulting to `application/octet-stream`.
     ///

@@ -40,8 +40,11 @@ struct ReadJob: Sendable {
     ///
     /// Only an admitted caller gets deleted ones, because a manifest can name any file as a chunk.
     var chunks: LocalChunkFetcher {
-        includesDeleted && context.access.showsCookies(to: exchange)
+        var chunks =
+            includesDeleted && context.access.showsCookies(to: exchange)
             ? context.chunks.includingDeleted : context.chunks
+        chunks.extent = ask.contentExtent
+        return chunks
     }
 
     /// Carries out a step of the read; `localFailure` is the response to an earlier local error.
@@ -76,19 +79,41 @@ struct ReadJob: Sendable {
         let key = fileID.key
         let cookie = fileID.cookie
         do {
-            switch try volume.readCached(key, cookie: cookie, includeDeleted: includesDeleted) {
+
+            switch try volume.readCached(
+                key, cookie: cookie, includeDeleted: includesDeleted, extent: ask.contentExtent)
+            {
             case .found(let needle): respond(needle)
             case .notFound: notFound(volume)
             case .wouldBlock:
-                onReadThread(in: volume) {
-                    try volume.read(
-                        key, cookie: cookie, includeDeleted: includesDeleted,
-                        streamsBase: context.memory.isLow)
-                }
+                onReadThread(in: volume) { try load(from: volume) }
             }
         } catch {
             fail(error)
         }
+    }
+
+    /// Reads as much of the file as the response needs; blocks.
+    private func load(from volume: Volume) throws -> StoredNeedle? {
+        func read(_ extent: ReadExtent) throws -> StoredNeedle? {
+            try volume.read(
+                fileID.key, cookie: fileID.cookie, includeDeleted: includesDeleted,
+                streamsBase: context.memory.isLow, extent: extent)
+        }
+        if ask.mayOmitContent {
+            guard let needle = try read(.metadata) else { return nil }
+            if needle.hasContent || !ReadPlan.needsContent(of: needle, options(for: needle)) {
+                return needle
+            }
+        }
+        return try read(ask.contentExtent)
+    }
+
+    /// Returns the request's options, whose codings are parsed only for a compressed file.
+    private func options(for needle: StoredNeedle) -> ReadRequest {
+        var ask = ask
+        if needle.isCompressed { ask.codings = AcceptedCodings(request) }
+        return ask
     }
 
     /// Responds with a needle, moving to a worker thread if building the response would block.
@@ -174,8 +199,7 @@ struct ReadJob: Sendable {
     }
 
     private func plan(_ needle: StoredNeedle, mayBlock: Bool) throws -> ReadResponse? {
-        var ask = ask
-        if needle.isCompressed { ask.codings = AcceptedCodings(request) }
+        let ask = options(for: needle)
         var response = try ReadPlan.response(for: needle, id: fileID, ask, mayBlock: mayBlock)
         guard needle.isCompressed, !ask.isHead, case .bytes(let bytes)? = response?.body,
             bytes.storageCapacity > DownloadMemory.freeBytes

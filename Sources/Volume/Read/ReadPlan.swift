@@ -29,7 +29,7 @@ enum ReadPlan {
     ) throws -> ReadResponse? {
         let isEmpty = needle.body.length == 0
         let checksum = isEmpty ? 0 : needle.checksum
-        let lastModified = needle.lastModified == 0 ? nil : needle.lastModified
+        let lastModified = lastModified(of: needle)
         let hasTwoForms = needle.isCompressed && resized == nil
         let isPacked = hasTwoForms && sendsGzip(checksum, ask)
         let tag =
@@ -65,6 +65,19 @@ enum ReadPlan {
         }
         choose(source.content, range, in: &response)
         return response
+    }
+
+    /// Returns whether the response for a file depends on more than its metadata and first bytes.
+    static func needsContent(of needle: StoredNeedle, _ ask: ReadRequest) -> Bool {
+        let isPacked = needle.isCompressed && sendsGzip(needle.checksum, ask)
+        let tag = EntityTag(needle.checksum, isPacked: isPacked)
+        guard ask.conditions.verdict(tag: tag, lastModified: lastModified(of: needle)) == .met
+        else { return false }
+        return !ask.isHead || needle.isChunkManifest || (needle.isCompressed && !isPacked)
+    }
+
+    private static func lastModified(of needle: StoredNeedle) -> UInt64? {
+        needle.lastModified == 0 ? nil : needle.lastModified
     }
 
     /// Returns whether a file that is stored compressed is sent as gzip, rather than decompressed.

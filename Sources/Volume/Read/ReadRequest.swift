@@ -1,3 +1,4 @@
+import Needles
 import HTTPServer
 import Images
 
@@ -73,4 +74,14 @@ struct ReadQuery: Sendable {
             if let value = first(parameter), !value.isEmpty { overrides.append((header, value)) }
         }
     }
+}
+
+extension ReadRequest {
+    /// Whether the response will probably have no content, so that the metadata is read first.
+    var mayOmitContent: Bool {
+        let revalidates = conditions.ifNoneMatch != nil || conditions.ifModifiedSince != nil
+        return (isHead || revalidates) && query?.resize == nil
+    }
+
+    var contentExtent: ReadExtent { range == nil && !isHead ? .whole : .parts }
 }

@@ -5,8 +5,6 @@ import Locks
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
 final class BackgroundScrub: Sendable {
-    /// The maximum number of scrubbers that read concurrently.
-    private static let threadLimit = 16
 
     let pool: WorkerPool
     private let store: VolumeStore
@@ -17,7 +15,7 @@ final class BackgroundScrub: Sendable {
     init(_ store: VolumeStore, shards: ShardHost, directories: Int, periodSeconds: UInt64) {
         // A disk that hangs blocks two threads: one for its volumes and one for its shards.
         let pool = WorkerPool(
-            name: "scrub", upTo: min(2 * directories, BackgroundScrub.threadLimit))
+            name: "scrub", upTo: 2 * directories)
         self.store = store
         self.pool = pool
         scrubbers = (0..<directories).map { _ in Scrubber(periodSeconds: periodSeconds) }

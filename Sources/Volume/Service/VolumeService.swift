@@ -88,7 +88,9 @@ public final class VolumeService: Sendable {
     ) async throws -> VolumeService {
         let events = EventLog()
         let logger = logger.heard { events.add($0) }
-        let adminPool = WorkerPool(name: "shared", upTo: VolumeService.sharedThreads)
+        let adminPool = WorkerPool(
+            name: "shared",
+            upTo: max(VolumeService.sharedThreads, 4 * configuration.store.directories.count))
         let bases = BaseSources()
         do {
             let store = try await adminPool.run {
@@ -141,7 +143,7 @@ public final class VolumeService: Sendable {
         }
     }
 
-    /// The maximum number of threads in ``Directories/shared``.
+    /// The maximum number of threads in ``Directories/shared``, unless there are many directories.
     private static let sharedThreads = 64
 
     private init(

@@ -14,14 +14,13 @@ package import Locks
 /// for each other.
 package final class ShardService: Sendable {
     /// The maximum number of shards that are received at a time.
-    package static let uploadLimit = 128
+    package let uploadLimit: Int
 
     package let host: ShardHost
     private let unconverted: UnconvertedHost
     /// Threads for writing, verifying and extracting, which may take hours.
-    let operations = WorkerPool(
-        name: "shards", upTo: 16, waitingLimit: DirectoryQueues.waitingLimit)
-    package let receivers = WorkerPool(name: "receive", upTo: ShardService.uploadLimit)
+    let operations: WorkerPool
+    package let receivers: WorkerPool
     /// The number of shards that are being received.
     package let uploads = Atomic(0)
     /// Threads for the listings of tiered volumes, each of which has at most one queued.
@@ -66,6 +65,12 @@ package final class ShardService: Sendable {
     ) {
         self.bases = bases
         directories = environment.directories
+        // The leader's limits for jobs grow with the directories, and an encode sends many shards.
+        let count = directories.all.count
+        uploadLimit = max(128, 32 * count)
+        operations = WorkerPool(
+            name: "shards", upTo: max(16, 4 * count), waitingLimit: DirectoryQueues.waitingLimit)
+        receivers = WorkerPool(name: "receive", upTo: uploadLimit)
         self.unconverted = unconverted
         objectStore = environment.objectStore
         host = ShardHost(

@@ -17,6 +17,7 @@ final class FaultyDisk: Disk {
     private let rule = Mutex<Rule?>(nil)
     /// Bytes of a failing write that reach the file all the same.
     let partialBytes = Mutex(0)
+    let bytesRead = Mutex(0)
     private let counts = Mutex<[String: Int]>([:])
     /// What the disk says of its space; `nil` for the truth.
     let pretendedSpace = Mutex<(total: UInt64, available: UInt64)?>(nil)
@@ -113,6 +114,7 @@ final class FaultyFile: DiskFile {
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int {
         try disk.check(.read, path)
+        disk.bytesRead.withLock { [count = buffer.count] in $0 += count }
         return try unsafe inner.read(into: buffer, at: offset)
     }
 

@@ -130,7 +130,7 @@ import Testing
         try subject.spool(2, bytes + [1])
         #expect(subject.count(.writeDirect) == 0)
         try subject.spool(3, bytes + [1], forceSync: true)
-        #expect(subject.count(.writeDirect) == 4)
+        #expect(subject.count(.writeDirect) == 8)
         subject.volume.close()
     }
 }

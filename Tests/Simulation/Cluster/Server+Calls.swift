@@ -201,9 +201,12 @@ extension Server {
         let rows = try disk.openNameless(in: paths.directory)
         try unsafe file.write(image.data.span.bytes, at: 0)
         try unsafe rows.write(image.index.span.bytes, at: 0)
+        // A real copy is scanned while it arrives, if that is for the leader.
+        let scanned = isHeld ? image.origin.indexedLength : nil
+        let prefix = scanned.flatMap { IntactPrefix(of: file, end: $0, paths: paths) }
         var check = try CopyCheck(
             file, rows: rows, paths: paths, origin: image.origin, now: wallClock,
-            bases: engine.bases, on: disk)
+            bases: engine.bases, after: prefix, on: disk)
         try check?.complete()
         try file.sync()
         try disk.replaceFile(

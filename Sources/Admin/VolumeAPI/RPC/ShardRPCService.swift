@@ -83,10 +83,10 @@ struct ShardRPCService: Sendable {
     ) async throws -> VolumeServerPb_ShardProgress {
         let count = shards.uploads.add(1, ordering: .relaxed).newValue
         defer { shards.uploads.subtract(1, ordering: .relaxed) }
-        guard count <= ShardService.uploadLimit else {
+        guard count <= shards.uploadLimit else {
             throw RPCError(
                 code: .resourceExhausted,
-                message: "\(ShardService.uploadLimit) shards are being received already, try again")
+                message: "\(shards.uploadLimit) shards are being received already, try again")
         }
         do {
             try await store(pieces)

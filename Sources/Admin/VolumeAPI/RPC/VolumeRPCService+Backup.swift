@@ -55,7 +55,8 @@ extension VolumeRPCService {
         response: RPCWriter<VolumeServerPb_ReadAllNeedlesResponse>, context: ServerContext
     ) async throws {
         for id in request.volumeIds {
-            var files = LiveNeedles(try found(id), acceptsOutdated: true)
+            var files = LiveNeedles(
+                try found(id), acceptsOutdated: true, omitsContent: request.withoutData)
             while true {
                 let before = files
                 let (needles, after) = try await run(on: disk(id)) { _ in
@@ -70,6 +71,7 @@ extension VolumeRPCService {
                     contentsOf: needles.filter { !$0.isExpired(at: now) }.map { needle in
                         var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
                         if request.withoutData { file.leaveDataOut() }
+                        if !needle.hasContent { file.dataSize = needle.length }
                         return file
                     })
             }
