@@ -32,7 +32,7 @@ final class SpoolWriter {
                     digest: isDigested ? UploadDigest(isGzip: isGzip, needsMD5: needsMD5) : nil))
         }
 
-        func write(_ piece: ByteBuffer, _ volume: Volume) throws(NeedleError) {
+        func write(_ piece: ByteBuffer, _ volume: Volume) throws(NeedleError) -> Spool {
             try state.withLock { (state) throws(NeedleError) in
                 let spool: Spool
                 if let open = state.spool {
@@ -43,8 +43,11 @@ final class SpoolWriter {
                 }
                 try spool.append(piece)
                 state.digest?.update(piece)
+                return spool
             }
         }
+
+        func resume(_ spool: Spool) { state.withLock { $0.spool = spool } }
 
         /// Removes and returns the spool, with the uncompressed size and MD5 if they were computed.
         func take() -> (spool: Spool, digest: (size: UInt64, md5: String?)?)? {
@@ -82,6 +85,7 @@ final class SpoolWriter {
     /// Whether the budget has refused memory, so that all pieces must be written before more arrives.
     private var isShort = false
     private var hasSpool = false
+    private(set) var relay: BodyRelay?
     /// The total number of bytes received.
     private(set) var total: UInt64 = 0
     private var isDiscarded = false
@@ -99,6 +103,13 @@ final class SpoolWriter {
         budget = context.budget
         let needsMD5 = !headers.contentMD5.isEmpty || !context.head.contentMD5.isEmpty
         spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
+    }
+
+    /// Makes the file begin with the content of a spool; call it before any bytes are appended.
+    func resume(_ spool: Spool) {
+        spoolState.resume(spool)
+        hasSpool = true
+        total = spool.length
     }
 
     /// Whether the caller must stop appending until the write in flight has completed.
@@ -178,6 +189,7 @@ final class SpoolWriter {
         spare = nil
         onWritten = nil
         onFinish = nil
+        relay = nil
         guard writingBytes == nil else { return }
         _ = spoolState.take()
         if charged > 0 { budget.release(charged) }
@@ -195,7 +207,11 @@ final class SpoolWriter {
         context.onDisk({ try spoolState.write(piece, volume) }) { [self] result in
             writingBytes = nil
             if !isShort, piece.readableBytes >= SpoolWriter.pieceBytes { spare = piece }
-            written(result)
+            if case .success(let spool) = result, onWritten != nil {
+                relay = relay ?? BodyRelay(of: spool, context)
+                relay?.advance()
+            }
+            written(result.map { _ in })
         }
     }
 

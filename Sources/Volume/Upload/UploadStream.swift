@@ -20,6 +20,8 @@ final class UploadStream: BodySink {
     private var isPaused = false
     /// Whether the body has ended or the upload has failed; further input is dropped.
     private var isDone = false
+    /// The id under which the data is kept, if it is only the first part of a relayed file.
+    private var prefixID: UInt64?
 
     init(_ context: UploadContext) {
         self.context = context
@@ -31,8 +33,12 @@ final class UploadStream: BodySink {
     }
 
     /// Streams the request body, and stores the file that it contains.
-    static func receive(_ context: UploadContext) {
+    static func receive(
+        _ context: UploadContext, continuing spool: Spool? = nil, asPrefix id: UInt64? = nil
+    ) {
         let stream = UploadStream(context)
+        stream.prefixID = id
+        if let spool { stream.writer?.resume(spool) }
         let hasEnvelope = context.head.form != .raw
         let limit = context.sizeLimit
         context.exchange.readBody(
@@ -66,10 +72,12 @@ final class UploadStream: BodySink {
             return refuse(context.tooLarge)
         }
         isDone = true
-        let client = ChangeClient(context.exchange)
-        writer.finish { [context, fields, ignored = form?.ignored ?? []] result in
+        var client = ChangeClient(context.exchange)
+        client.relay = writer.relay
+        writer.finish { [context, client, prefixID, fields, ignored = form?.ignored ?? []] result in
             switch result {
             case .success(var file):
+                if let prefixID { return context.keep(file, asPrefix: prefixID) }
                 file.fields = fields
                 file.ignored = ignored
                 context.store(streamed: file, for: client)
@@ -158,7 +166,7 @@ extension UploadContext {
         let length = Int(file.body.length)
         let isSmall =
             length <= SpoolWriter.pieceBytes
-            || (request.contentLength ?? .max) <= UploadContext.memoryLimit
+            || max(request.contentLength ?? .max, file.body.length) <= UploadContext.memoryLimit
         // A large file is copied from its spool piece by piece.
         let reserved = isSmall ? length : SpoolWriter.pieceBytes
         budget.reserve(reserved, on: exchange.loop) { [self] isGranted in

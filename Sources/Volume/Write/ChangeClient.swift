@@ -21,6 +21,8 @@ package struct ChangeClient: Sendable {
     private let stopwatch = Stopwatch()
     /// Whether the request used up its ``grace`` period before its body was read.
     private var wasDelayed = false
+    /// What has passed the client's body on to the other members while it arrived.
+    var relay: BodyRelay?
 
     /// Starts timing the request's wait.
     ///

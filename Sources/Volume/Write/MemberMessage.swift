@@ -23,6 +23,11 @@ enum MemberMessage {
     static let fieldsHeader: StaticString = "x-change-fields"
     /// The header with the generation of a change that comes from the other site of a mirror.
     private static let generationHeader: StaticString = "x-change-generation"
+    /// The headers with the id and length of the ``BodyPrefix`` that the request's data continues.
+    private static let prefixHeader: StaticString = "x-change-prefix"
+    private static let offsetHeader: StaticString = "x-change-offset"
+    /// The status with which a member says that it does not have that prefix.
+    static let lacksPrefix: HTTPStatus = 410
     /// The response header with the deleted size, if a delete found the file.
     static let sizeHeader: StaticString = "x-change-size"
     /// The maximum length of the fields, in bytes; a valid record needs at most 66 KiB.
@@ -45,7 +50,7 @@ enum MemberMessage {
 
     static func request(
         _ mutation: Mutation, _ stamp: ChangeStamp, to address: String, token: String?,
-        pool: WorkerPool, on loop: Loop
+        after prefix: BodyPrefix? = nil, pool: WorkerPool, on loop: Loop
     ) -> ClientRequest {
         var fields = ByteBuffer()
         var body = ReplicaUpload.Body.bytes(ByteBuffer())
@@ -55,6 +60,9 @@ enum MemberMessage {
                 ? encode(content, forcesSync: mutation.forcesSync)
                 : encode(copy: content, appendTime: mutation.appendedAt ?? 0)
             body = ReplicaUpload.Body(content.body)
+            if let prefix, case .spool(let spool) = body {
+                body = .part(spool, prefix.length..<spool.length)
+            }
         }
         var head = ByteBuffer(
             capacity: 256 + fields.readableBytes
@@ -73,10 +81,34 @@ enum MemberMessage {
         add(ChangeVersions.header, stamp.version, to: &head)
         if let generation = stamp.generation { add(generationHeader, generation, to: &head) }
         if fields.readableBytes > 0 { add(fieldsHeader, UInt64(fields.readableBytes), to: &head) }
+        if let prefix { add(prefix, to: &head) }
         if let token { ClientRequest.addLine("Authorization", "Bearer \(token)", to: &head) }
         head.writeStaticString("\r\n")
         head.writeImmutableBuffer(fields)
         return body.request(to: address, consume head, tail: ByteBuffer(), pool: pool, on: loop)
+    }
+
+    /// Returns the request that lengthens a member's prefix of an upload.
+    ///
+    /// It has an epoch but no version, so that an earlier release refuses it.
+    static func request(
+        extending prefix: BodyPrefix, to end: UInt64, of spool: Spool, _ file: FileID,
+        to address: String, token: String?, pool: WorkerPool, on loop: Loop
+    ) -> ClientRequest {
+        var head = ByteBuffer(
+            string: "POST /\(file)?type=replicate HTTP/1.1\r\nHost: \(address)\r\n")
+        add("Content-Length", end - prefix.length, to: &head)
+        add(epochHeader, 0, to: &head)
+        add(prefix, to: &head)
+        if let token { ClientRequest.addLine("Authorization", "Bearer \(token)", to: &head) }
+        head.writeStaticString("\r\n")
+        return ReplicaUpload.Body.part(spool, prefix.length..<end).request(
+            to: address, head, tail: ByteBuffer(), pool: pool, on: loop)
+    }
+
+    private static func add(_ prefix: BodyPrefix, to head: inout ByteBuffer) {
+        add(prefixHeader, prefix.id, to: &head)
+        add(offsetHeader, prefix.length, to: &head)
     }
 
     private static func add(_ name: StaticString, _ value: UInt64, to head: inout ByteBuffer) {
@@ -139,6 +171,14 @@ enum MemberMessage {
         return ChangeStamp(
             epoch: epoch, version: version, generation: request.withHeader(generationHeader, number)
         )
+    }
+
+    static func prefix(of request: HTTPRequest) -> BodyPrefix? {
+        guard let id = request.withHeader(prefixHeader, number),
+            let length = request.withHeader(offsetHeader, number),
+            length <= UInt32.max
+        else { return nil }
+        return BodyPrefix(id: id, length: length)
     }
 
     static func number(_ digits: Span<UInt8>?) -> UInt64? {

@@ -10,8 +10,16 @@ import ReplicaControl
 extension WriteHandler {
     /// Handles a change that carries an epoch; such a change is never forwarded.
     func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
-        guard let stamp = MemberMessage.stamp(of: request), let volume = store.volume(id.volume)
-        else { return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume))) }
+        let prefix = MemberMessage.prefix(of: request)
+        let volume = store.volume(id.volume)
+        guard let volume, let stamp = MemberMessage.stamp(of: request) else {
+            guard let volume, let prefix, !volume.isReadOnly else {
+                return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume)))
+            }
+            let head = UploadHead(
+                id, ChangeStamp(epoch: 0, version: 0, generation: nil), fieldBytes: 0)
+            return receive(request, exchange, head, volume, after: prefix, isLast: false)
+        }
         // Only a write has fields. Any other request is a delete, or a check without a change.
         guard let length = request.withHeader(MemberMessage.fieldsHeader, MemberMessage.number)
         else {
@@ -27,13 +35,31 @@ extension WriteHandler {
         let refusal: String
         if length > UInt64(MemberMessage.fieldLimit) || length > (request.contentLength ?? 0) {
             refusal = "\(length) bytes of fields exceed the body or the limit"
-        } else if (request.contentLength ?? 0) - length > configuration.fileSizeLimit {
+        } else if (request.contentLength ?? 0) - length &+ (prefix?.length ?? 0)
+            > configuration.fileSizeLimit
+        {
             refusal = UploadError.tooLarge(limit: configuration.fileSizeLimit).description
         } else {
             let head = UploadHead(id, stamp, fieldBytes: Int(length))
-            return receive(request, exchange, head, volume)
+            guard let prefix else { return receive(request, exchange, head, volume) }
+            return receive(request, exchange, head, volume, after: prefix, isLast: true)
         }
         respondToMember(exchange, epoch: stamp.epoch, .failure(.local(.invalid(refusal))))
+    }
+
+    /// Adds the request's data to a prefix, and then stores the file or keeps the longer prefix.
+    private func receive(
+        _ request: HTTPRequest, _ exchange: Exchange, _ head: UploadHead, _ volume: Volume,
+        after prefix: BodyPrefix, isLast: Bool
+    ) {
+        let spool = prefixes.take(prefix, of: head.fileID)
+        guard spool != nil || prefix.length == 0 else {
+            return exchange.respond(MemberMessage.lacksPrefix, body: .empty) { _ in }
+        }
+        let context = UploadContext(
+            handler: self, request: request, exchange: exchange, head: head, volume: volume,
+            reserved: 0)
+        UploadStream.receive(context, continuing: spool, asPrefix: isLast ? nil : prefix.id)
     }
 
     /// Sends a member the outcome of its change, with the epoch in which it was made.
@@ -64,6 +90,17 @@ extension WriteHandler {
 }
 
 extension UploadContext {
+    /// Keeps the part of a file that another member has relayed so far, and responds.
+    func keep(_ file: UploadedFile, asPrefix id: UInt64) {
+        var status = MemberMessage.lacksPrefix
+        if case .spool(let spool) = file.body,
+            handler.prefixes.keep(spool, as: id, of: head.fileID, on: exchange.loop)
+        {
+            status = 202
+        }
+        exchange.respond(status, body: .empty) { _ in }
+    }
+
     /// Stores a file that another member sent, and responds; called on the event loop.
     func store(_ file: UploadedFile, _ stamp: ChangeStamp) {
         let finish = { @Sendable [self] (outcome: Mutation.Outcome) in

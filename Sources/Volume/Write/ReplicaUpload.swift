@@ -18,6 +18,8 @@ package struct ReplicaUpload: Sendable {
     enum Body: Sendable {
         case bytes(ByteBuffer)
         case spool(Spool)
+        /// A part of a spool, which may still grow.
+        case part(Spool, Range<UInt64>)
         case file(FileBody)
 
         init(_ body: NeedleContent.Body) {
@@ -32,6 +34,7 @@ package struct ReplicaUpload: Sendable {
             case .bytes(let buffer): UInt64(buffer.readableBytes)
             case .spool(let spool): spool.length
             case .file(let file): file.length
+            case .part(_, let range): UInt64(range.count)
             }
         }
     }
@@ -267,6 +270,13 @@ extension ReplicaUpload.Body {
         case .spool(let spool):
             let reader = SpoolReader(spool, pool: pool, on: loop)
             request = ClientRequest(address: address, head: head, body: source(reader, tail))
+        case .part(let spool, let range):
+            let reader = SpoolReader(spool, pool: pool, on: loop)
+            request = ClientRequest(
+                address: address, head: head, body: source(reader, tail, from: range.lowerBound))
+            // The receiver writes the whole file, however little of it this request carries.
+            request.timeout = ReplicaUpload.largeTimeout
+            return request
         case .file(let file):
             let reader = StoredReader(.file(file), pool: pool, on: loop)
             request = ClientRequest(address: address, head: head, body: source(reader, tail))
@@ -277,8 +287,10 @@ extension ReplicaUpload.Body {
         return request
     }
 
-    private func source(_ reader: any ContentReader, _ tail: ByteBuffer) -> ClientRequest.Body {
-        let whole = ByteRange(start: 0, length: length)
+    private func source(_ reader: any ContentReader, _ tail: ByteBuffer, from start: UInt64 = 0)
+        -> ClientRequest.Body
+    {
+        let whole = ByteRange(start: start, length: length)
         return .source(ReadStream([.content(whole), .literal(tail)], from: reader))
     }
 }

@@ -1,3 +1,4 @@
+import HTTPServer
 import HTTPClient
 import Model
 import Needles
@@ -120,7 +121,12 @@ final class ReplicatedWrite: Change {
         to peer: String, _ stamp: ChangeStamp,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        onLoop { [self] in send(to: peer, stamp, mayRetry: true, completion) }
+        guard let relay = mutation.client?.relay, case .put(let content) = mutation.kind else {
+            return onLoop { [self] in send(to: peer, stamp, mayRetry: true, completion) }
+        }
+        relay.takePrefix(of: content.body, on: peer) { [self] prefix in
+            onLoop { [self] in send(to: peer, stamp, after: prefix, mayRetry: true, completion) }
+        }
     }
 
     func probe(
@@ -139,11 +145,11 @@ final class ReplicatedWrite: Change {
     }
 
     private func send(
-        to peer: String, _ stamp: ChangeStamp, mayRetry: Bool,
+        to peer: String, _ stamp: ChangeStamp, after prefix: BodyPrefix? = nil, mayRetry: Bool,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
         var request = MemberMessage.request(
-            mutation, stamp, to: peer, token: path.peers.writeToken(mutation.id),
+            mutation, stamp, to: peer, token: path.peers.writeToken(mutation.id), after: prefix,
             pool: path.directories[volume].disk, on: loop)
         if request.timeout == ReplicaUpload.timeout, hasSpareMember, isFirstTry(stamp) {
             request.timeout = ReplicatedWrite.spareMemberTimeout
@@ -151,6 +157,11 @@ final class ReplicatedWrite: Change {
         // `HTTPClient` retries on a closed keep-alive connection, except when the body is streamed.
         let retries = if case .source = request.body { mayRetry } else { false }
         path.peers.http.send(request, on: loop) { [self] result in
+            if prefix != nil, case .success(let response) = result,
+                response.status == MemberMessage.lacksPrefix.code
+            {
+                return send(to: peer, stamp, mayRetry: mayRetry, completion)
+            }
             note(result, from: peer)
             // Retrying is safe because a member recognizes a duplicate by its epoch and version.
             if retries, case .failure(.closed) = result {

@@ -9,12 +9,13 @@ import Sockets
 /// Turns HTTP uploads and deletes into ``Mutation``s for the ``WritePath``, and sends the
 /// responses.
 ///
-/// It has no mutable state. Methods that take an `Exchange` are called on that request's event
+/// Methods that take an `Exchange` are called on that request's event
 /// loop.
 package final class WriteHandler: Responder, Sendable {
     let path: WritePath
     package let configuration: VolumeConfiguration
     let counters: Counters
+    let prefixes = BodyPrefixes()
     /// Rotates uploaded photos; `nil` if image processing is disabled.
     let images: ImageProcessor?
     package let serverHeader: String
