@@ -167,6 +167,13 @@ def large_file_does_not_fit(site, _):
     check(not site.change(f"{site.pair},30000012345678", site.random.randbytes(50 << 20), other.port), "the file was stored")
     size = (other.directory / f"pair_{site.pair}.dat").stat().st_size
     check(size < 110 << 20, f"the other replica has grown to {size} bytes")
+    # Two other members take the file, and the third rejoins only when it has the room.
+    check(site.change(f"{site.triples[0]},30000012345678", site.random.randbytes(50 << 20), other.port), "two members did not store the file")
+    time.sleep(5)
+    site.await_overwrites([site.pair])
+    (site.disk.path / "log").unlink()
+    site.await_protection()
+    site.verify()
 
 
 def disk_turns_read_only(site, _):

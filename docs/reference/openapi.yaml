@@ -1171,6 +1171,7 @@ paths:
         - {name: quota, in: query, description: "The size at which assigns are refused, such as `2TB` or `500GiB`.", schema: {type: string}}
         - {name: moveAfter, in: query, description: "The age at which volumes move, such as `7d`.", schema: {type: string}}
         - {name: moveTo, in: query, description: The disk type to which they move., schema: {type: string}}
+        - {name: writableVolumes, in: query, description: "The number of volumes that take uploads, from 1 to 1000.", schema: {type: string}}
         - {name: tierAfter, in: query, description: The age at which volumes move to the object store., schema: {type: string}}
         - {name: encodeAfter, in: query, description: "The age at which volumes are erasure-coded, or `never`.", schema: {type: string}}
         - {name: shards, in: query, description: "The data and parity shards, such as `4+2`.", schema: {type: string}}
@@ -2941,6 +2942,7 @@ components:
         moveTo: {type: string}
         encodeAfterSeconds: {type: integer, format: int64}
         tierAfterSeconds: {type: integer, format: int64}
+        writableVolumes: {type: integer}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
         replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
         warning: {type: string, description: "In the response to a change, the protection that existing volumes lack, or that the rule's encodes will give up."}

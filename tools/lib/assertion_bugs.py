@@ -36,5 +36,5 @@ BUGS = [
     Bug("a volume runs one job at a time", CLUSTER, COORDINATION + "Cluster/Scheduling/Scheduler.swift",
         "guard controlling[id] == nil,", "guard BUG || controlling[id] == nil,"),
     Bug("the loads count the running jobs", CLUSTER, COORDINATION + "Cluster/Scheduling/Scheduler.swift",
-        "error == nil\n        count(job, -1)", "error == nil\n        if !BUG || error == nil { count(job, -1) }"),
+        "error == nil\n        slots.release(job.slots)", "error == nil\n        if !BUG || error == nil { slots.release(job.slots) }"),
 ]

@@ -23,7 +23,9 @@ package struct JobFailure: Error, CustomStringConvertible {
 
 extension AdminSession {
     /// The maximum number of volumes that a command processes concurrently.
-    package static let parallelJobs = 16
+    ///
+    /// The leader decides how many of their jobs run. The command polls for each, which limits this number.
+    package static let parallelJobs = 64
 
     package func requireJobs() async throws(ClientFailure) {
         guard try await !hasJobs() else { return }

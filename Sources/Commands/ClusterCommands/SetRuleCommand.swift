@@ -174,6 +174,8 @@ extension CollectionRule.Field {
             "Erasure-code volumes of this age, such as 30d. With `never`, none is encoded by age."
         case .tierAfter:
             "Move the data of volumes of this age, such as 180d, into the object store."
+        case .writableVolumes:
+            "The number of volumes that take uploads. Default: it follows the load."
         case .shards:
             "Data and parity shards of its encodings, such as 4+2. Default: -encodeShards."
         }

@@ -12,9 +12,11 @@ package enum StateFormat: UInt8, Sendable, Comparable, CaseIterable {
     /// Release 0.4 reads this format.
     case rules = 3
     case sites = 4
+    /// Release 0.5 reads this format.
     case tiers = 5
+    case writableVolumes = 6
 
-    package static let newest = StateFormat.tiers
+    package static let newest = StateFormat.writableVolumes
 
     /// Orders formats by age.
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

@@ -2,16 +2,21 @@ import Allocation
 import Model
 
 extension Catalog {
+    /// Returns the rows of the directories that are not connected.
+    func directories(besides connected: [DirectoryRow]) -> [DirectoryRow] {
+        let ids = Set(connected.map(\.id))
+        return directories.values.filter { !ids.contains($0.id) }
+    }
+
     /// Returns the changes that bring the rows of directories up to date with the connected ones.
     func directoryChanges(_ connected: [DirectoryRow], _ conditions: Conditions) -> [CatalogChange]
     {
         var rows = connected.filter { directories[$0.id] != $0 }
         let moved = rows.filter { row in directories[row.id].map { $0.url != row.url } ?? false }
-        let ids = Set(connected.map(\.id))
         // A known directory that appears at another's address has only swapped addresses with it.
         let new = rows.filter { directories[$0.id] == nil && !$0.path.isEmpty }
         let takenPlaces = Set(new.map { [$0.url, $0.path] })
-        for stored in directories.values where !ids.contains(stored.id) {
+        for stored in directories(besides: connected) {
             var row = stored
             if let sibling = moved.first(where: { follows(stored, $0, among: connected) }) {
                 row.url = sibling.url

@@ -4,8 +4,8 @@ import ReplicaControl
 
 /// Runs the scheduler's jobs and the periodic maintenance tasks for one leader term.
 package struct Executor: Sendable {
-    /// The maximum number of outstanding jobs per vacuum request.
-    private static let vacuumWindow = 32
+    /// The outstanding jobs of a vacuum request for each slot, so that some are on idle disks.
+    private static let vacuumsPerSlot = 4
 
     let environment: any ClusterEnvironment
 
@@ -179,13 +179,16 @@ package struct Executor: Sendable {
             }
             liveBytes += page ?? []
         }
+        let slots = try? environment.withState { scheduler, _, _ in
+            scheduler.slots.clusterLimit(of: .compaction)
+        }
+        let window = Executor.vacuumsPerSlot * (slots ?? 1)
         var pending = liveBytes.sorted { $0 < $1 }.map(\.1)[...]
         var result = (compacted: 0, busy: [VolumeID]())
         await withTaskGroup(of: (VolumeID, Bool?).self) { group in
             var count = 0
             while true {
-                while count < Executor.vacuumWindow, !Task.isCancelled, let id = pending.popFirst()
-                {
+                while count < window, !Task.isCancelled, let id = pending.popFirst() {
                     count += 1
                     group.addTask {
                         do throws(Obstacle) {
@@ -249,8 +252,7 @@ package struct Executor: Sendable {
                 return (map.catalog, servers, servers.map { map.directoryRows(of: $0) }, conditions)
             }
             let connected = Array(rows.joined())
-            let ids = Set(connected.map(\.id))
-            let absent = catalog.directories.values.filter { !ids.contains($0.id) }
+            let absent = catalog.directories(besides: connected)
             // The catalog does not say where shards are, so every absent directory counts.
             let replacements = repairDelay.map {
                 DiskReplacements(catalog, conditions, repairDelay: $0)

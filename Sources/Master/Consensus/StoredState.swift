@@ -26,11 +26,19 @@ public struct StoredState: Sendable {
         return "on: \(Quantity.count(catalog.volumeCount, "volume")), "
             + "\(Quantity.count(catalog.replicaCount, "replica")), "
             + Quantity.count(catalog.directories.count, "directory", "directories")
-            + (state.format == .erasureCoding ? "; erasure coding was used" : "")
-            + (state.format == .rules ? "; rules were used (\(catalog.rules.count) now)" : "")
-            + (state.format == .sites
-                ? "; a mirror was used" : "")
-            + (state.format == .tiers ? "; the tier was used" : "")
+            + (newestFeature.map { "; \($0)" } ?? "")
+    }
+
+    /// What has raised the format of the state, and so prevents a rollback.
+    private var newestFeature: String? {
+        switch state.format {
+        case .basic, .catalog: nil
+        case .erasureCoding: "erasure coding was used"
+        case .rules: "rules were used (\(state.catalog.rules.count) now)"
+        case .sites: "a mirror was used"
+        case .tiers: "the tier was used"
+        case .writableVolumes: "a rule with writableVolumes was used"
+        }
     }
 
     /// The encoded Raft commands that restore the active drains after a forced recovery.

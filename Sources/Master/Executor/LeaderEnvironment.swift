@@ -36,7 +36,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     func withState<R: Sendable>(
         _ body: (inout Scheduler, any ClusterMap, Conditions) -> R
     ) throws(StepError) -> R {
-        let hasBacklog = intake.count >= IntakeQueue.backlogLength
+        let hasBacklog = intake.hasBacklog
         return try change { shared in
             var conditions = shared.conditions
             conditions.hasHeartbeatBacklog = hasBacklog

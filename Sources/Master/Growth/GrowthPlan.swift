@@ -126,33 +126,76 @@ extension MasterShared {
     private static let fewVolumesGrace = Duration.seconds(30)
 
     /// Returns the layouts to grow ahead of demand, each with the number of volumes to create.
-    ///
-    /// Each layout counts its volumes that have room for more files. A layout is chosen if this
-    /// count is below half of its peak at an assign, and stays so for ``fewVolumesGrace``. An idle
-    /// collection thus gets no empty volumes when its own are encoded. A layout whose volumes close
-    /// by their age is instead chosen if it has fewer than are in demand.
     mutating func layoutsToGrow(now: ContinuousClock.Instant) -> [(LayoutKey, Int)] {
         var wanting: [(LayoutKey, Int)] = []
         for index in topology.layouts.indices where topology.servesClients {
             topology.layouts[index].isGrowthPaused = false
+            topology.layouts[index].uploads.endPeriod(now: now)
             let layout = topology.layouts[index]
-            guard !topology.isAging(layout.key) else {
-                let missing = layout.volumesInDemand - layout.roomy
-                if missing > 0 { wanting.append((layout.key, missing)) }
-                continue
+            let count: Int
+            if let fixed = topology.fixedVolumeCount(of: layout.key) {
+                let missing = min(fixed, volumesWithinQuota(of: layout.key)) - layout.roomy
+                count = layout.uploads.isInUse && isSettled(index, now: now) ? missing : 0
+            } else {
+                let added = isSettled(index, now: now) ? additionsForLoad(on: layout) : 0
+                count = max(replacements(in: index, now: now), added)
             }
-            guard layout.isShortOfVolumes, layout.wasUsedInShortage else {
-                topology.layouts[index].endShortage()
-                continue
-            }
-            let since = layout.shortageStart ?? now
-            topology.layouts[index].shortageStart = since
-            guard now - since >= Self.fewVolumesGrace else { continue }
-            topology.layouts[index].endShortage()
-            topology.layouts[index].peakVolumesWithRoom = layout.roomy
-            wanting.append((layout.key, layout.peakVolumesWithRoom - layout.roomy))
+            if count > 0 { wanting.append((layout.key, count)) }
         }
         return wanting
+    }
+
+    /// Returns whether a layout has lost no volume lately, which may be back after a restart.
+    private mutating func isSettled(_ index: Int, now: ContinuousClock.Instant) -> Bool {
+        topology.layouts[index].timeSinceLoss(now: now).map { $0 >= Self.fewVolumesGrace } ?? true
+    }
+
+    /// Returns how many volumes a layout needs in place of those that have closed.
+    ///
+    /// Each layout counts its volumes that have room for more files. It gets new ones if this
+    /// count is below half of its peak at an assign, and stays so for ``fewVolumesGrace``. An idle
+    /// collection thus gets no empty volumes when its own are encoded. A layout whose volumes close
+    /// by their age instead gets as many as are in demand.
+    private mutating func replacements(in index: Int, now: ContinuousClock.Instant) -> Int {
+        let layout = topology.layouts[index]
+        guard !topology.isAging(layout.key) else { return layout.volumesInDemand - layout.roomy }
+        guard layout.isShortOfVolumes, layout.wasUsedInShortage else {
+            topology.layouts[index].endShortage()
+            return 0
+        }
+        let since = layout.shortageStart ?? now
+        topology.layouts[index].shortageStart = since
+        guard now - since >= Self.fewVolumesGrace else { return 0 }
+        topology.layouts[index].endShortage()
+        topology.layouts[index].peakVolumesWithRoom = layout.roomy
+        return layout.peakVolumesWithRoom - layout.roomy
+    }
+
+    /// Returns how many more volumes would spread a lasting load over more disks.
+    private mutating func additionsForLoad(on layout: Layout) -> Int {
+        let key = layout.key
+        var busy = layout.uploads.busyVolumes
+        guard busy > Double(layout.roomy) else { return 0 }
+        if let window = topology.window(of: key) {
+            // More volumes than this would each close by their age while they are still small.
+            let bytes = layout.uploads.bytesPerSecond * Double(window)
+            busy = min(busy, bytes / Double(max(1, Intake.smallSize(of: topology.volumeSizeLimit))))
+        }
+        let directories = topology.servers.values.reduce(0) {
+            $0 + $1.openDirectories(key.diskType)
+        }
+        return GrowthRule.additions(
+            toRoomy: layout.roomy,
+            busy: min(Int(min(busy, Double(directories))), volumesWithinQuota(of: key)),
+            copies: key.replication.copies, directories: directories,
+            free: topology.free(key.diskType))
+    }
+
+    private mutating func volumesWithinQuota(of layout: LayoutKey) -> Int {
+        let left = topology.collections.withState(of: layout.collection, topology.catalog.rules) {
+            $0.bytesLeft
+        }
+        return GrowthRule.volumes(toHold: left, each: topology.volumeSizeLimit)
     }
 
     /// Returns the growth for an assign that has found no volume.
@@ -171,11 +214,9 @@ extension MasterShared {
 
     /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.
     private mutating func volumeCount(for layout: LayoutKey, asked: Int) -> Int {
-        let left = topology.collections.withState(of: layout.collection, topology.catalog.rules) {
-            $0.bytesLeft
-        }
-        let limit = GrowthRule.volumes(toHold: left, each: topology.volumeSizeLimit)
+        let limit = volumesWithinQuota(of: layout)
         guard asked <= 0 else { return min(limit, asked) }
+        if let fixed = topology.fixedVolumeCount(of: layout) { return min(limit, fixed) }
         guard !topology.isAging(layout) else { return 1 }
         let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
         let free = topology.free(layout.diskType)

@@ -10,7 +10,7 @@ final class IntakeQueue: Sendable {
     static let shortBytes = 4096
     /// The queue length at which the job scheduler slows its volume checks, to give heartbeats
     /// priority.
-    static let backlogLength = 16
+    private static let backlogLength = 16
 
     private struct State {
         var isTaken = false
@@ -23,6 +23,8 @@ final class IntakeQueue: Sendable {
         var connected: ArraySlice<UInt64> = []
         var new: [UInt64] = []
         var prefersNew = true
+        /// The first heartbeats of servers that are waiting, or have their turn.
+        var firstHeartbeats = 0
 
         /// Dequeues the next waiter, alternating between connected and new servers.
         ///
@@ -47,12 +49,19 @@ final class IntakeQueue: Sendable {
     /// The number of waiting heartbeats.
     var count: Int { state.withLock { $0.waiters.count } }
 
+    /// Whether heartbeats should get priority; lookups lack a server's volumes until its first one.
+    var hasBacklog: Bool {
+        state.withLock { $0.firstHeartbeats > 0 || $0.waiters.count >= Self.backlogLength }
+    }
+
     /// Waits for exclusive access and runs `body`; throws if the task is cancelled while waiting.
     func withTurn<R>(isNewServer: Bool, _ body: () async throws -> R) async throws -> R {
         let ticket = state.withLock { state in
+            if isNewServer { state.firstHeartbeats += 1 }
             state.lastTicket += 1
             return state.lastTicket
         }
+        defer { if isNewServer { state.withLock { $0.firstHeartbeats -= 1 } } }
         try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation {
                 enter($0, ticket, isNewServer: isNewServer)

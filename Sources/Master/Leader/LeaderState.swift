@@ -126,6 +126,7 @@ extension MasterConfiguration {
             balanceInterval: interval(balanceIntervalSeconds),
             vacuumInterval: interval(vacuumIntervalSeconds))
         settings.garbageThreshold = garbageThreshold
+        settings.effort = maintenanceEffort
         settings.vacuumDelay = interval(vacuumDelaySeconds)
         settings.auditInterval = interval(auditIntervalSeconds)
         settings.encodeAfter = interval(encodeAfterSeconds)

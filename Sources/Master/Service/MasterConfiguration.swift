@@ -1,3 +1,4 @@
+package import Cluster
 public import Access
 public import HTTPServer
 public import Model
@@ -47,6 +48,7 @@ public struct MasterConfiguration: Sendable {
     /// Seconds for which automatic jobs keep deleted files, so that a mistake can be undone.
     package var vacuumDelaySeconds = MasterConfiguration.usualVacuumDelaySeconds
     package static let usualVacuumDelaySeconds = 86_400
+    package var maintenanceEffort = MaintenanceEffort.normal
     /// Seconds that a volume may be under-replicated before it is repaired; 0 disables automatic
     /// repair.
     ///

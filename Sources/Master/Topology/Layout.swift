@@ -108,6 +108,10 @@ package struct Layout {
     var shortageStart: ContinuousClock.Instant?
 
     var closed = ClosedVolumes()
+    var uploads = UploadRate()
+    /// The value of ``roomy`` at the leader's last periodic check, and since when it has been falling.
+    private var checkedRoomy = 0
+    private var lossStart: ContinuousClock.Instant?
     /// A Unix second before which no writable volume closes by its age.
     private(set) var nextClosing = UInt64.max
 
@@ -124,6 +128,13 @@ package struct Layout {
 
     /// Whether ``roomy`` is below half of its peak.
     var isShortOfVolumes: Bool { roomy * 2 < peakVolumesWithRoom }
+
+    /// Returns the time since ``roomy`` began to fall, unless it has risen since.
+    mutating func timeSinceLoss(now: ContinuousClock.Instant) -> Duration? {
+        if roomy != checkedRoomy { lossStart = roomy < checkedRoomy ? lossStart ?? now : nil }
+        checkedRoomy = roomy
+        return lossStart.map { now - $0 }
+    }
 
     mutating func endShortage() {
         shortageStart = nil
@@ -316,6 +327,7 @@ package struct Layout {
     mutating func charge(_ position: Int, count: UInt64, bytes: UInt64) {
         let usual = slots[position].averageFile
         let each = bytes > 0 ? Int64(clamping: bytes) : usual > 0 ? usual : averageFile
+        uploads.add(files: count, bytesEach: each)
         let (sum, overflow) = each.multipliedReportingOverflow(by: Int64(clamping: count))
         let (rest, underflow) = slots[position].remaining
             .subtractingReportingOverflow(overflow ? .max : sum)
@@ -323,33 +335,6 @@ package struct Layout {
         for index in runs.indices where runs[index].position == position {
             runs[index].files = max(0, runs[index].files - Int64(clamping: count))
             runs[index].bytes = overflow ? 0 : max(0, runs[index].bytes - sum)
-        }
-    }
-}
-
-/// Decides how many volumes one growth creates.
-enum GrowthRule {
-    /// Returns the number of volumes to create: the default, reduced if the cluster is short of
-    /// capacity.
-    ///
-    /// `free` is the number of replicas that the cluster still has room for. `others` is the number
-    /// of other layouts, for which some of that room is left.
-    static func volumes(copies: Int, free: Int, others: Int = 0) -> Int {
-        max(1, min(volumes(copies: copies), free / (4 + others) / copies))
-    }
-
-    /// Returns the most volumes that the rest of a quota can fill, and at least one.
-    static func volumes(toHold bytes: UInt64?, each size: UInt64) -> Int {
-        bytes.map { max(1, Int(clamping: $0 / max(1, size))) } ?? .max
-    }
-
-    /// Returns the default count for volumes with `copies` replicas.
-    static func volumes(copies: Int) -> Int {
-        switch copies {
-        case 1: 7
-        case 2: 6
-        case 3: 3
-        default: 1
         }
     }
 }

@@ -271,6 +271,12 @@ package struct ServerNode: ProtocolPeer {
         }
     }
 
+    /// Returns the number of directories in which uploads could get a new volume.
+    func openDirectories(_ diskType: String) -> Int {
+        guard free(diskType) > 0 else { return 0 }
+        return diskRooms(diskType).count { $0.space.isOpen && !$0.space.isNearlyFull }
+    }
+
     /// The total and free slots over all disk types.
     package var slots: (max: Int, free: Int) {
         var total = (max: 0, free: 0)

@@ -29,9 +29,17 @@ extension Topology {
     }
 
     /// Returns whether the volumes of a layout close by their age.
-    func isAging(_ key: LayoutKey) -> Bool {
+    func isAging(_ key: LayoutKey) -> Bool { window(of: key) != nil }
+
+    /// Returns the seconds for which a layout's volumes take files, if they close by their age.
+    func window(of key: LayoutKey) -> UInt64? {
         let rule = catalog.rules.rule(for: key.collection)
-        return Intake.window(ttl: key.ttl, diskType: key.diskType, under: rule) != nil
+        return Intake.window(ttl: key.ttl, diskType: key.diskType, under: rule)
+    }
+
+    /// Returns the number of writable volumes that a layout's rule asks for.
+    func fixedVolumeCount(of key: LayoutKey) -> Int? {
+        catalog.rules.rule(for: key.collection)?.writableVolumes
     }
 
     /// Sets the Unix second, and closes the volumes whose time has come.
@@ -56,7 +64,7 @@ extension Topology {
         guard let index = layouts.find(key) else { return false }
         var closed = layouts[index].closed
         let count = isAging(key) ? 1 : GrowthRule.volumes(copies: key.replication.copies)
-        let ids = closed.reopen(count: count) { id in
+        let ids = closed.reopen(count: fixedVolumeCount(of: key) ?? count) { id in
             place.isAnywhere || volumes[id]?.lookup.contains { matches($0, place) } == true
         }
         layouts[index].closed = closed

@@ -5,6 +5,7 @@ package struct CollectionRule: Sendable, Hashable {
     /// The settings of a rule; the raw values are the names of their flags and parameters.
     package enum Field: String, Sendable, CaseIterable {
         case replication, ttl, disk, quota, moveAfter, moveTo, encodeAfter, shards, tierAfter
+        case writableVolumes
     }
 
     /// When a volume is erasure-coded.
@@ -17,6 +18,7 @@ package struct CollectionRule: Sendable, Hashable {
     package static let removal = "none"
     /// The maximum length of a disk type, in bytes.
     private static let diskTypeLimit = 64
+    package static let writableVolumeRange = 1...1000
 
     /// The collection, or a *pattern*: a prefix of collections, followed by `*`.
     package let name: ExactName
@@ -27,6 +29,8 @@ package struct CollectionRule: Sendable, Hashable {
     package var quotaBytes, moveAfterSeconds, tierAfterSeconds: UInt64?
     package var encodeAfter: EncodingAge?
     package var shards: ShardRatio?
+    /// The number of volumes that take uploads, if it does not follow the load.
+    package var writableVolumes: Int?
 
     package init(name: String) { self.name = ExactName(name) }
 
@@ -63,6 +67,7 @@ package struct CollectionRule: Sendable, Hashable {
             encodeAfter == .never ? "never" : encodeAfterSeconds.map(UnitScale.seconds.text)
         case .shards: shards.map(\.description)
         case .tierAfter: tierAfterSeconds.map(UnitScale.seconds.text)
+        case .writableVolumes: writableVolumes.map(\.description)
         }
     }
 
@@ -100,6 +105,9 @@ package struct CollectionRule: Sendable, Hashable {
                 text == "never" ? .never : UnitScale.seconds.amount(text).map(EncodingAge.seconds))
         case .shards: shards = try value(ShardRatio(parsing: text))
         case .tierAfter: tierAfterSeconds = try value(UnitScale.seconds.amount(text))
+        case .writableVolumes:
+            writableVolumes = try value(
+                Int(text).flatMap { Self.writableVolumeRange ~= $0 ? $0 : nil })
         }
     }
 
@@ -156,6 +164,8 @@ package struct RuleError: Error, Sendable, Hashable, CustomStringConvertible {
             case .ttl: "a whole number with m, h, d, w, M or y, such as 30d, up to 255y"
             case .disk, .moveTo: "a disk type, such as ssd or hdd"
             case .quota: "a size above 0 with a unit, such as 500GB or 1.5TiB"
+            case .writableVolumes:
+                "a number from 1 to \(CollectionRule.writableVolumeRange.upperBound)"
             case .moveAfter: "\(age) 7d, from 1s to 255y"
             case .tierAfter: "\(age) 180d, from 1s to 255y"
             case .encodeAfter: "\(age) 30d, from 1s to 255y, or never"

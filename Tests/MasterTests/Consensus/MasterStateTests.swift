@@ -243,7 +243,7 @@ import Testing
     }
 
     @Test func damageIsAnError() {
-        #expect(throws: MasterCodingError.version(found: 9, expected: 7)) {
+        #expect(throws: MasterCodingError.version(found: 9, expected: 8)) {
             try MasterState(decoding: [9])
         }
         #expect(throws: MasterCodingError.truncated(at: 0, wanted: 1, length: 0)) {

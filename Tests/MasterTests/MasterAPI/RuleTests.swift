@@ -74,6 +74,18 @@ import Testing
         #expect(restored.format == .tiers && restored.catalog.rules.all == [rule])
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func writableVolumesSurviveTheLogAndASnapshot(hasRatio: Bool, hasTier: Bool) throws {
+        var rule = try Self.rule("a", [.writableVolumes: "24"])
+        if hasRatio { try rule.set(.shards, to: "4+2") }
+        if hasTier { try rule.set(.tierAfter, to: "180d") }
+        let command = MasterCommand.changeCatalog([Self.adding(rule)])
+        let state = Self.state(rule)
+        #expect(try MasterCommand(decoding: command.encoded) == command)
+        let restored = try MasterState(decoding: state.encoded, pages: state.pages)
+        #expect(restored.format == .writableVolumes && restored.catalog.rules.all == [rule])
+    }
+
     @Test func theClosestRuleAppliesByTheBytesOfItsName() throws {
         var catalog = Catalog()
         for name in ["log*", "*", "logs-1", "logs-*", "\u{e9}"] {

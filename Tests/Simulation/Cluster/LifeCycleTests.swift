@@ -199,7 +199,7 @@ import Testing
                 return ids.allSatisfy { world.diskTypes(of: $0) == [""] }
             }
             try world.expect(
-                most == Load.transfer.limits.server / 2, "one move at a time, not \(most)")
+                most == Load.transfer.baseLimits.server / 2, "one move at a time, not \(most)")
         }
     }
 }

@@ -9,7 +9,7 @@ import Locks
 @testable import DiskSupport
 @testable import Needles
 
-/// A computer with one or two data directories, on which volume servers run one after the other.
+/// A computer with one or more data directories, on which volume servers run one after the other.
 final class Machine: @unchecked Sendable {
     // Only the world's thread uses it.
 

@@ -33,17 +33,49 @@ import Testing
                 _ = try leader.scheduler.submit(move, for: id, leader.map, conditions)
             }
             let moves = leader.scheduler.next(leader.map, conditions).jobs
-            try world.expect(moves.count == Load.transfer.limits.server, "a busy server")
+            try world.expect(moves.count == Load.transfer.baseLimits.server, "a busy server")
 
             world.submit(.encode(ShardRatio(data: 2, parity: 1), force: false), ids[0])
             try world.run(for: 30 * second)
             try world.expect(world.holders(of: ids[0]) == [0], "no third copy from that server")
             try world.expect(leader.scheduler.running[ids[0]]?.kind == .encode, "a waiting encode")
             leader.scheduler.finish(moves[0], nil, conditions)
+            let source = leader.map.server(world.key(0))
             try world.expect(
-                !leader.scheduler.hasRoom(.transfer, on: [world.key(0)]), "no room for new jobs")
+                source.map { leader.scheduler.slots.hasRoom(.transfer, on: $0) } == false,
+                "no room for new jobs")
             try world.waitForOrder(ids[0])
             try world.expect(world.holders(of: ids[0]).count == 3, "three members")
+        }
+    }
+
+    @Test(arguments: zip(MaintenanceEffort.allCases, [2, 6, 12]))
+    func copiesFollowTheDisks(effort: MaintenanceEffort, expected: Int) {
+        World.play(racks: [2], directories: 8, seeds: 1...1) { world in
+            var ids: [VolumeID] = []
+            var counts: [DirectoryID: Int] = [:]
+            // Six directories get two of the volumes each.
+            while ids.count < 12 {
+                let id = try world.makeVolume(0, on: [0])
+                let directory = world.machines[0].directory(of: id).id
+                guard counts[directory].map({ $0 < 2 }) ?? (counts.count < 6) else { continue }
+                counts[directory, default: 0] += 1
+                ids.append(id)
+            }
+            guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
+            var settings = world.settings
+            settings.effort = effort
+            var scheduler = Scheduler(settings)
+            for id in ids {
+                _ = try scheduler.submit(
+                    .move(from: nil, to: nil), for: id, leader.map, leader.conditions)
+            }
+            let moves = scheduler.next(leader.map, leader.conditions).jobs.filter {
+                $0.kind == .move
+            }
+            try world.expect(moves.count == expected, "\(expected) moves, not \(moves.count)")
+            let sources = Set(moves.map { world.machines[0].directory(of: $0.volume).id })
+            try world.expect(effort == .low || sources.count == 6, "a move from each directory")
         }
     }
 

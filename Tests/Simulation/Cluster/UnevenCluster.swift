@@ -58,6 +58,7 @@ final class UnevenCluster {
         world.isFaulty = false
         world.settings.repairDelay = .seconds(5)
         world.oracle.padding = 14_000
+        world.settings.effort = world.pick(from: MaintenanceEffort.allCases) ?? .normal
         let racks = world.pick(1...4)
         let sharesHosts = world.chance(50)
         let centers = world.chance(35) ? world.pick(1...racks) : 1
@@ -66,7 +67,7 @@ final class UnevenCluster {
             let location = Location(dataCenter: "d\(rack % centers)", rack: "r\(rack)")
             let machine = Machine(
                 world, number: number, location: location,
-                diskTypes: Array(repeating: "", count: world.pick(1...3)))
+                diskTypes: Array(repeating: "", count: world.pick(1...4)))
             machine.hostID = "r\(rack)h\(sharesHosts ? world.pick(0...5 - racks) / 2 : number)"
             machine.sizes = machine.directories.map { _ in UInt64(world.pick(2...8)) << 20 }
             world.machines.append(machine)

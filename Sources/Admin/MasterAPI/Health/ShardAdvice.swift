@@ -108,15 +108,16 @@ struct ShardAdvice {
     /// Notes the work that waits for the repair of shards; a rule's encodes are listed with the rule.
     var postponedWork: HealthIssue? {
         let scheduler = advice.view.scheduler
-        var reasons = Advice.reasons(scheduler.postponedEncodes.map { ($0, "the encode waits") })
+        var reasons = Advice.reasons(
+            scheduler.findings.postponedEncodes.map { ($0, "the encode waits") })
         if scheduler.balance.isRunning { reasons.append("balancing waits") }
-        guard advice.only == nil, !scheduler.shardRepairs.isEmpty, !reasons.isEmpty else {
+        guard advice.only == nil, !scheduler.findings.shardRepairs.isEmpty, !reasons.isEmpty else {
             return nil
         }
         return HealthIssue(
             .note, "Some work waits for a repair", reasons: reasons,
             remedy:
-                "It goes on when the shards of volume \(scheduler.shardRepairs.sorted().listed(8)) "
+                "It goes on when the shards of volume \(scheduler.findings.shardRepairs.sorted().listed(8)) "
                 + "are repaired, because they may need the same room.")
     }
 

@@ -1,3 +1,4 @@
+import Cluster
 import CommandSupport
 import Flags
 import Volume
@@ -46,6 +47,8 @@ enum SyncChoice: Sendable, Equatable, FlagValue, CustomStringConvertible {
 }
 
 extension ReadMode: FlagValue {}
+
+extension MaintenanceEffort: FlagValue {}
 extension DeletedFileReaders: FlagValue {}
 
 /// The free space below which a directory stops accepting writes.

@@ -1,3 +1,4 @@
+import Cluster
 import Flags
 import Master
 import Volume
@@ -126,6 +127,7 @@ struct MasterFlags {
     let raft: RaftFlags
     let vacuumIntervalSeconds: Int
     let vacuumDelaySeconds: Int
+    let maintenanceEffort: MaintenanceEffort
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
     let auditIntervalSeconds: Int
@@ -190,6 +192,9 @@ struct MasterFlags {
         let hasInterval = flags.isSet(prefix + "vacuumIntervalSeconds")
         vacuumDelaySeconds =
             delay ?? (hasInterval ? 0 : MasterConfiguration.usualVacuumDelaySeconds)
+        maintenanceEffort = flags.value(
+            prefix + "maintenanceEffort", default: .normal,
+            "How many disks repairs, moves, vacuums and encodes use at once: low, normal or high.")
         repairAfterSeconds = flags.value(
             prefix + "repairAfterSeconds", default: 900,
             """

@@ -1,3 +1,4 @@
+import Cluster
 import ClusterClient
 import CommandSupport
 import Flags
@@ -69,6 +70,7 @@ struct MasterSettings: Sendable {
     var vacuumIntervalSeconds: Int
     /// How long automatic jobs keep deleted files.
     var vacuumDelaySeconds: Int
+    var maintenanceEffort: MaintenanceEffort
     /// How long a replica may be missing before it is replaced; 0 disables repair.
     var repairAfterSeconds: Int
     /// The interval between balance checks; 0 disables them.
@@ -127,6 +129,7 @@ struct MasterSettings: Sendable {
         vacuumDelaySeconds = try Checked.seconds(
             flags.vacuumDelaySeconds, "\(prefix)vacuumDelaySeconds",
             0...Int(DeleteLog.reportedSeconds))
+        maintenanceEffort = flags.maintenanceEffort
         repairAfterSeconds = flags.repairAfterSeconds
         if repairAfterSeconds != 0 {
             _ = try Checked.seconds(

@@ -247,6 +247,8 @@ extension VolumeConfiguration {
         fixesOrientation = settings.images.fixesOrientation
         fileSizeLimit = settings.fileSizeLimit
         readMode = settings.readMode
+        // A few fast disks need as many requests in flight as the cores can bring.
+        diskThreads = max(diskThreads, 4 * process.threads / store.directories.count)
         deletedFileReaders = settings.deletedFileReaders
         access = process.access.control
         masters = settings.masters.addresses

@@ -97,7 +97,9 @@ struct RowWriter {
         let bits = CollectionRule.Field.allCases.prefix(8).reversed().reduce(UInt8(0)) {
             $0 << 1 | (rule[$1] == nil ? 0 : 1)
         }
-        put(byte: bits | (rule.tierAfterSeconds == nil ? 0 : 128))
+        var more: UInt8 = rule.tierAfterSeconds == nil ? 0 : 1
+        if rule.writableVolumes != nil { more |= 2 }
+        put(byte: bits | (more == 0 ? 0 : 128))
         if let replication = rule.replication { put(byte: replication.stored) }
         if let ttl = rule.ttl { bytes += [ttl.count, ttl.unit.rawValue] }
         if let type = rule.diskType { put(type) }
@@ -105,12 +107,13 @@ struct RowWriter {
         if let seconds = rule.moveAfterSeconds { put(seconds) }
         if let type = rule.moveTo { put(type) }
         if rule.encodeAfter != nil { put(rule.encodeAfterSeconds ?? 0) }
-        if let seconds = rule.tierAfterSeconds {
+        if more != 0 {
             // All eight bits are taken, so the last one is shared. A zero, which no ratio begins
-            // with, announces a second byte of bits: 1 for this field, and 128 for the ratio.
-            bytes += [0, rule.shards == nil ? 1 : 129]
-            put(seconds)
+            // with, announces a second byte of bits, in which 128 stands for the ratio.
+            bytes += [0, more | (bits & 128)]
         }
+        if let seconds = rule.tierAfterSeconds { put(seconds) }
+        if let count = rule.writableVolumes { put(UInt64(count)) }
         if let ratio = rule.shards { bytes += [UInt8(ratio.data), UInt8(ratio.parity)] }
     }
 
@@ -318,8 +321,9 @@ struct RowReader {
         if hasRatio, bytes[position...].first == 0 {
             position += 1
             let more = try byte()
-            guard more & 127 == 1 else { throw .invalidRow(at: position) }
-            rule.tierAfterSeconds = try number()
+            guard (1...3).contains(more & 127) else { throw .invalidRow(at: position) }
+            if more & 1 != 0 { rule.tierAfterSeconds = try number() }
+            if more & 2 != 0 { rule.writableVolumes = Int(clamping: try number() as UInt64) }
             hasRatio = more & 128 != 0
         }
         if hasRatio {
@@ -361,7 +365,7 @@ extension CatalogChange {
             .tiers
         case .put(let row) where row.stage == .converting || !row.encodings.isEmpty: .erasureCoding
         case .replaceRule(let old, let new):
-            (old.tierAfterSeconds ?? new.tierAfterSeconds) == nil ? .rules : .tiers
+            max(old.format, new.format)
         case .replaceSite: .sites
         default: .catalog
         }
@@ -388,5 +392,12 @@ extension CatalogChange {
             room -= size
         }
         return batches
+    }
+}
+
+extension CollectionRule {
+    fileprivate var format: StateFormat {
+        if writableVolumes != nil { return .writableVolumes }
+        return tierAfterSeconds == nil ? .rules : .tiers
     }
 }

@@ -406,6 +406,19 @@ extension VolumeRow {
         for directory in directories { self[directory] = .joining }
     }
 
+    /// Keeps a resumption that has not happened yet, with at most the epoch that the members still have.
+    package mutating func keepPending(_ pending: Resumption, storedEpoch: Epoch) {
+        assert(pending.digest == nil, "the volume has not resumed")
+        resumption = pending
+        resumption?.epoch = min(pending.epoch, storedEpoch)
+    }
+
+    /// Completes a pending resumption, or ends it if the members' content is unknown.
+    package mutating func resume(with digest: ReplicaDigest?) {
+        guard resumption?.digest == nil else { return }
+        if digest == nil { resumption = nil } else { resumption?.digest = digest }
+    }
+
     /// Forgets what is known about a replica, which is then kept unless a comparison shows it stale.
     package mutating func unlist(_ directory: DirectoryID) { self[directory] = nil }
 

@@ -136,7 +136,7 @@ extension Scheduler {
             guard controlling[id] == nil, !set.isProvisional else {
                 throw Obstacle(.busy, "its replicas are being reconciled")
             }
-            return try startPart(of: id, now: conditions.now) { scheduler throws(Obstacle) in
+            return try startPart(of: id, map, now: conditions.now) { scheduler throws(Obstacle) in
                 try scheduler.planner(map, conditions).waitingForRoom { planner throws(Obstacle) in
                     try EncodingPlanner(planner: planner, set: set).continuation(goal)
                 }

@@ -80,8 +80,15 @@ package struct DrainHealth: Sendable {
 
     /// Returns whether a job may put data here that neither the catalog nor heartbeats show yet.
     private func isFilled(by job: Job) -> Bool {
-        job.shards.contains { $0.server == server?.address }
+        (!isAvoided(by: job) && job.shards.contains { $0.server == server?.address })
             || job.claims.compactMap(\.directory).contains(where: directories.contains)
+    }
+
+    /// Returns whether a job uses only the server's other directories.
+    ///
+    /// No job chooses a server that has not confirmed the drains of its directories.
+    private func isAvoided(by job: Job) -> Bool {
+        directory != nil && keys.contains(where: job.knownDrains.contains)
     }
 
     /// Describes the ratios that survive fewer losses on the servers that are not drained.
@@ -213,12 +220,14 @@ package struct DrainHealth: Sendable {
                 problems.append(problem(issue, of: volume))
             }
         }
-        if here.contains(where: { $0.role == .joining }), volume.job != nil { isBusy = true }
+        if here.contains(where: { $0.role == .joining }), volume.job.map(isAvoided) == false {
+            isBusy = true
+        }
         let wasHere = !here.isEmpty || directories.contains { set.row[$0] != nil }
         let isBlocked = volume.note?.obstacle.isEmpty == false
         if wasHere, volume.has(.misplaced), !isBlocked { isBusy = true }
         // Once the place is disconnected, a missing replica is a matter for repair, not for the drain.
-        if wasHere, set.isLive, !set.isWhole, server != nil {
+        if wasHere, set.isLive, !set.isWhole, !volume.isHealthy, server != nil {
             problems.append(
                 "volume \(set.id) has only \(set.members.count) of \(set.wanted) replicas elsewhere"
             )

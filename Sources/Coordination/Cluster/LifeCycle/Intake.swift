@@ -73,7 +73,7 @@ package struct Intake {
                 ttl: set.row.ttl, diskType: set.members[0].diskType,
                 under: map.catalog.rules.rule(for: set.row.collection))
         else { return }
-        if isSmall, history.formerSize < sizeLimit / Self.smallDivisor {
+        if isSmall, history.formerSize < Self.smallSize(of: sizeLimit) {
             // A small volume stays open for longer, or a slow collection would leave many tiny
             // volumes. Those with a TTL expire anyway, so their window is at most half of it.
             let ttl = set.row.ttl
@@ -93,7 +93,9 @@ package struct Intake {
     package var isFull: Bool { size >= sizeLimit }
 
     /// Whether the volume is so small that closing such volumes would leave many tiny ones.
-    var isSmall: Bool { size < sizeLimit / Self.smallDivisor }
+    var isSmall: Bool { size < Self.smallSize(of: sizeLimit) }
+
+    package static func smallSize(of sizeLimit: UInt64) -> UInt64 { sizeLimit / smallDivisor }
 
     /// Whether the volume is in its last tenth, in which its successors are created.
     package var isNearlyFull: Bool { Double(size) >= Double(sizeLimit) * Self.nearlyFullShare }

@@ -196,6 +196,13 @@ struct LifeCycle<Map: ClusterMap> {
         }
     }
 
+    private var doEncodesWait: Bool { !planner.scheduler.findings.shardRepairs.isEmpty }
+
+    /// Whether the volume would be encoded for being full, if no shards awaited a repair.
+    var isEncodePostponed: Bool {
+        doEncodesWait && self.set.isWhole && dueStep == .encodeFullVolume
+    }
+
     /// Returns why a step waits after a mass delete, or for the repairs of other volumes.
     private func reasonToYield(of step: DueStep) -> String? {
         // A move takes the deleted files along, and the source of a copy keeps its own.
@@ -203,7 +210,7 @@ struct LifeCycle<Map: ClusterMap> {
             return "many of its files were deleted lately: it goes on by itself once they are "
                 + "older than -vacuumDelaySeconds, so that they can be undeleted until then"
         }
-        return step.kind == .encode && !planner.scheduler.shardRepairs.isEmpty
+        return step.kind == .encode && doEncodesWait
             ? "the shards of other volumes are repaired first" : nil
     }
 

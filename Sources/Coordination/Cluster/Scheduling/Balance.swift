@@ -91,7 +91,7 @@ package struct ServerShare: Sendable {
 
 /// Moves data until the servers of each data center, and the disks of each server, are equally full.
 ///
-/// Replicas move one at a time, and shards in parallel.
+/// Replicas take only a share of the slots for copies, which leaves the rest to repairs.
 package struct Balance: Sendable {
     /// Automatic balancing starts when the ``ServerShare/spread(_:)`` exceeds `begin`, and stops
     /// when it falls to `end`.
@@ -103,6 +103,8 @@ package struct Balance: Sendable {
     /// The number of candidate moves that a search evaluates before it pauses to let other
     /// scheduler work run.
     private static let searchLimit = 1024
+    /// Moves of replicas get the cluster's slots for copies divided by this number.
+    private static let slotDivisor = 8
 
     /// The position at which an interrupted search resumes, as indices into the sorted servers.
     private struct Search {
@@ -160,8 +162,9 @@ package struct Balance: Sendable {
         compareServers(planner)
         if search.isInterrupted, nextTry > now { resumeAt = nextTry }
         guard !diskTypes.isEmpty, nextTry <= now, planner.conditions.lockHolder == nil,
-            scheduler.shardRepairs.isEmpty,
-            !scheduler.running.values.contains(where: { $0.kind == .balance && $0.shards.isEmpty })
+            scheduler.findings.shardRepairs.isEmpty,
+            scheduler.running.values.count(where: { $0.kind == .balance && $0.shards.isEmpty })
+                < scheduler.slots.clusterLimit(of: .transfer) / Balance.slotDivisor
         else { return nil }
         for type in diskTypes {
             switch findMove(of: type, planner.keeping(.everywhere)) {
@@ -198,16 +201,22 @@ package struct Balance: Sendable {
             return .interrupted
         }
         if position.isBusy { return .wait(.milliseconds(500)) }
-        if planner.scheduler.running.values.contains(where: { $0.kind == .balance }) {
-            return .wait(.milliseconds(50))
+        let moves = planner.scheduler.running.values.filter { $0.kind == .balance }
+        // A server's disks are compared only while no move is changing them.
+        if moves.allSatisfy({ $0.directories != nil }),
+            let job = moveBetweenDisks(type, planner, except: moves.flatMap(\.servers))
+        {
+            return .move(job)
         }
-        return moveBetweenDisks(type, planner).map(Finding.move) ?? .balanced
+        return moves.isEmpty ? .balanced : .wait(.milliseconds(50))
     }
 
-    private func moveBetweenDisks(_ type: String, _ planner: Planner<some ClusterMap>) -> Job? {
+    private func moveBetweenDisks(
+        _ type: String, _ planner: Planner<some ClusterMap>, except busy: [ServerKey]
+    ) -> Job? {
         let now = planner.conditions.now
         let scheduler = planner.scheduler
-        for server in planner.map.connectedServers {
+        for server in planner.map.connectedServers where !busy.contains(server.key) {
             let disks = DiskBalance(planner, server, diskType: type)
             guard disks.spread > Balance.end else { continue }
             let job = disks.move { set in
@@ -350,7 +359,7 @@ extension Planner {
             ? try ShardPlanner(planner: self, set: set).balance(from: source, to: target)
             : try balance(set.targeting(item.diskType), from: source, to: target)
         guard scheduler.running[id] == nil, scheduler.controlling[id] == nil,
-            scheduler.hasRoom(.transfer, on: [source.key, target.key])
+            scheduler.slots.hasRoom(.transfer, on: source), scheduler.hasSlots(for: job, map)
         else { throw Obstacle(.busy, "it or its servers are busy") }
         return job
     }

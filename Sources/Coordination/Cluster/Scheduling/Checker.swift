@@ -23,18 +23,20 @@ struct Checker<Map: ClusterMap> {
     /// The volume's running job, not counting the control jobs that may run alongside it
     /// (``Job/Kind/isControl``).
     var running: Job? { planner.scheduler.running[set.id] }
-    /// Whether the volume's shards await a repair; it is valid after ``nextJob()``.
-    var awaitsShardRepair: Bool { !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note) }
+    /// What the check has found; it is valid after ``nextJob()``.
+    var findings: VolumeFindings.Entry {
+        VolumeFindings.Entry(
+            awaitsShardRepair: !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note),
+            hasUnreadableBase: hasUnreadableBase,
+            isEncodePostponed: running == nil
+                && LifeCycle(planner: planner, set: self.set).isEncodePostponed)
+    }
+
     /// Whether no member can read the files that are in shards or objects.
-    var hasUnreadableBase: Bool {
+    private var hasUnreadableBase: Bool {
         guard set.isLive, !set.row.encodings.isEmpty, !set.members.isEmpty else { return false }
         return set.shardSets.contains { !$0.isReadable }
             || set.members.allSatisfy { ($0.status?.objectFault ?? .unchecked) != .unchecked }
-    }
-    /// Whether the volume would be encoded for being full, if no shards awaited a repair.
-    var isEncodePostponed: Bool {
-        !planner.scheduler.shardRepairs.isEmpty && running == nil && self.set.isWhole
-            && LifeCycle(planner: planner, set: self.set).dueStep == .encodeFullVolume
     }
     private var unwritable: UnwritableReplicas<Map> {
         UnwritableReplicas(planner: planner, set: self.set)

@@ -219,6 +219,10 @@ package struct Job: Sendable {
     var load = Load.light
     /// The servers whose concurrency limits the job counts against.
     var servers: [ServerKey] = []
+    /// The slots that the running job holds.
+    var slots: [JobSlot] = []
+    /// The drains that have lasted since the job was planned, and whose disks it therefore avoids.
+    var knownDrains: [DirectoryID] = []
     /// The disk space that the job, or its current part, is going to fill.
     var claims: [RoomClaim] = []
     /// The ``Scheduler``'s slot version at which a queued request last found its servers busy.
@@ -290,30 +294,6 @@ package struct Job: Sendable {
     init(_ kind: Kind, volume: VolumeID) {
         self.volume = volume
         self.kind = kind
-    }
-}
-
-/// The cost class of a job, each with its own concurrency limits.
-enum Load: Sendable, Hashable, CaseIterable {
-    /// Only commits catalog changes and sends directives.
-    case light
-    /// Finds or transfers the differences between replicas.
-    case differences
-    /// Reads a whole volume.
-    case scan
-    /// Copies a whole volume.
-    case transfer
-    case compaction
-
-    /// The maximum number of concurrent jobs in the cluster and per server.
-    var limits: (cluster: Int, server: Int) {
-        switch self {
-        case .light: (1024, 1024)
-        case .differences: (64, 16)
-        case .scan: (32, 2)
-        case .transfer: (8, 2)
-        case .compaction: (8, 1)
-        }
     }
 }
 

@@ -68,14 +68,15 @@ final class Planner<Map: ClusterMap> {
         let replication = set.row.replication
         let staying = healthyMembers(set).map(\.server.location)
         // An unwritable replica still lets a lone member take deletes.
-        let sidelined = staying.count < set.quorum ? [] : scheduler.notes[set.id]?.sidelined ?? []
+        let isNeeded = staying.count < set.quorum
+        let unwritable = UnwritableReplicas(planner: self, set: set)
         return set.leftovers.first { replica in
             let place = replica.server.location
             let isWanted =
                 relocation?.wants(place, beside: staying)
                 ?? (replication.fit(staying + [place]) > replication.fit(staying))
             return isWanted && replica.supports(.directives) && !replica.server.isSilent
-                && !set.row.isStranded(replica) && !sidelined.contains(replica.directory)
+                && !set.row.isStranded(replica) && (isNeeded || unwritable.mayRejoin(replica))
         }
     }
 
@@ -156,7 +157,11 @@ final class Planner<Map: ClusterMap> {
     private func repairOnOneDiskType(_ set: ReplicaSet) throws(Obstacle) -> Job {
         try requireCatalog(set)
         let staying = healthyMembers(set)
-        guard let source = staying.min(by: { $0.sourceRank < $1.sourceRank }) else {
+        // Among equally good sources, one with an idle disk lets the copy start now.
+        let idle = staying.filter {
+            scheduler.slots.hasRoom(.transfer, on: $0.server, in: [$0.directory])
+        }
+        guard let source = (idle + staying).min(by: { $0.sourceRank < $1.sourceRank }) else {
             throw Obstacle(.refused, "no usable replica of volume \(set.id) is connected")
         }
         // An encoded volume whose setting lacks servers gets another one, if that costs no member.

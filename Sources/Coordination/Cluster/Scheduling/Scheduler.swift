@@ -67,20 +67,12 @@ package struct Scheduler: Sendable {
 
     private(set) var claims = RoomClaims()
     var arrivals = ArrivalTable()
-    /// The volumes whose shards await a repair.
-    ///
-    /// Encodes by age and balancing wait for them, or they would fill a replaced disk that is the only
-    /// right place for those shards.
-    package private(set) var shardRepairs: Set<VolumeID> = []
-    /// The volumes whose members cannot read their shards or objects, although their digests count those files.
-    private(set) var unreadableBases: Set<VolumeID> = []
-    /// The full volumes without a rule whose encode waits for ``shardRepairs``.
-    package private(set) var postponedEncodes: Set<VolumeID> = []
+    package private(set) var findings = VolumeFindings()
     /// The volumes whose jobs began without a fault, and have not failed since; see ``PlannedWork``.
     var plannedWork: Set<VolumeID> = []
     /// Whether missing shards can only have been on a replaced disk; see ``DiskReplacements``.
     package internal(set) var areMissingShardsLost = false {
-        didSet { if areMissingShardsLost, !oldValue { markDirty(shardRepairs.sorted()) } }
+        didSet { if areMissingShardsLost, !oldValue { markDirty(findings.shardRepairs.sorted()) } }
     }
     private(set) var controlling: [VolumeID: Job] = [:]
     /// The jobs that a caller awaits, by id: `nil` until the job ends.
@@ -94,8 +86,7 @@ package struct Scheduler: Sendable {
     private var urgentBacklog = VolumeQueue()
     /// The volumes whose job ``Job/followsRule``, and is retried after the backlog.
     private var ruleBacklog = VolumeQueue()
-    private var loads: [Load: Int] = [:]
-    private var serverLoads: [ServerKey: [Load: Int]] = [:]
+    private(set) var slots: JobSlots
     /// The scheduled rechecks of volumes.
     ///
     /// A timer is ignored if its time no longer equals the volume's
@@ -117,7 +108,10 @@ package struct Scheduler: Sendable {
     private var restrictionChanges: [VolumeID] = []
     private var lastID = 0
 
-    package init(_ settings: SchedulerSettings) { self.settings = settings }
+    package init(_ settings: SchedulerSettings) {
+        self.settings = settings
+        slots = JobSlots(settings.effort)
+    }
 
     /// Schedules a check of volumes whose row or replicas have changed.
     package mutating func markDirty(_ ids: some Sequence<VolumeID>) {
@@ -242,7 +236,7 @@ package struct Scheduler: Sendable {
         var started = startRequests(map, conditions)
         var checked = 0
         let limit = conditions.now < nextCheck ? 0 : Scheduler.checkLimit
-        while checked < limit, hasRoom(.light, on: []), let id = dirty.popFirst() {
+        while checked < limit, slots.hasRoom(.light), let id = dirty.popFirst() {
             checked += 1
             started += check(id, map, conditions)
         }
@@ -250,11 +244,11 @@ package struct Scheduler: Sendable {
             nextCheck = conditions.now + Scheduler.backlogPause * checked
         }
         let planner = planner(map, conditions)
-        if let job = balance.next(planner), obstacle(to: job, conditions) == nil {
+        if let job = balance.next(planner), obstacle(to: job, map, conditions) == nil {
             started.append(start(job, map, conditions))
         }
         let hasNewRequests = waiting.last.map { $0.id >= firstNewRequest } ?? false
-        let hasMore = hasNewRequests || (!dirty.isEmpty && hasRoom(.light, on: []))
+        let hasMore = hasNewRequests || (!dirty.isEmpty && slots.hasRoom(.light))
         let times = [timers.earliest, sweep.due, balance.resumeAt].compactMap(\.self)
         return (started, hasMore ? max(conditions.now, nextCheck) : times.reduce(nextPatrol, min))
     }
@@ -285,6 +279,9 @@ package struct Scheduler: Sendable {
         }
         if map.drains != knownDrains {
             knownDrains = map.drains
+            for id in running.keys {
+                running[id]?.knownDrains.removeAll { !map.drains.contains($0) }
+            }
             for server in map.connectedServers {
                 let isAffected =
                     map.isDrained(server)
@@ -299,6 +296,7 @@ package struct Scheduler: Sendable {
         guard nextPatrol <= now else { return }
         nextPatrol = now + .seconds(1)
         slotVersion += 1
+        slots.resize(to: map)
         claims.removeExpired(now: now)
         if !arrivals.isEmpty {
             // A copy may be waiting for these volumes' steps, which the patrol would find too late.
@@ -355,7 +353,7 @@ package struct Scheduler: Sendable {
                 job.id = queued.id
                 job.request = request
                 job.asked = queued.asked
-                if let obstacle = obstacle(to: job, conditions) { throw obstacle }
+                if let obstacle = obstacle(to: job, map, conditions) { throw obstacle }
                 waiting.remove(at: index)
                 started.append(start(job, map, conditions))
             } catch {
@@ -379,9 +377,7 @@ package struct Scheduler: Sendable {
     ) -> [Job] {
         // Skipping is safe, because each job marks its volume dirty when it ends.
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
-        shardRepairs.remove(id)
-        unreadableBases.remove(id)
-        postponedEncodes.remove(id)
+        findings.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
             plannedWork.remove(id)
             if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
@@ -394,19 +390,15 @@ package struct Scheduler: Sendable {
         let job = checker.nextJob()
         var note = checker.note
         let interruptsJob = checker.interruptsJob
-        let awaitsShardRepair = checker.awaitsShardRepair
-        let hasUnreadableBase = checker.hasUnreadableBase
-        let isEncodePostponed = checker.isEncodePostponed
+        let found = checker.findings
         let isWaiting = checker.isWaitingForOtherJobs
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
-        if awaitsShardRepair { shardRepairs.insert(id) }
-        if hasUnreadableBase { unreadableBases.insert(id) }
-        if isEncodePostponed { postponedEncodes.insert(id) }
+        findings.add(found, for: id)
         if job == nil, running[id] == nil, !isWaiting { plannedWork.remove(id) }
         var started: [Job] = []
         if let job {
-            if let obstacle = obstacle(to: job, conditions) {
+            if let obstacle = obstacle(to: job, map, conditions) {
                 if obstacle.kind != .busy { note.obstacle = obstacle.description }
                 if job.isUrgent {
                     urgentBacklog.append(id)
@@ -429,22 +421,20 @@ package struct Scheduler: Sendable {
     }
 
     /// Returns why a planned job cannot start yet, or `nil` if it can.
-    private func obstacle(to job: Job, _ conditions: Conditions) -> Obstacle? {
+    private func obstacle(to job: Job, _ map: some ClusterMap, _ conditions: Conditions)
+        -> Obstacle?
+    {
         if !job.kind.isControl, controlling[job.volume] != nil || running[job.volume] != nil {
             return Obstacle.queue("another job of the volume is running")
         }
         if job.yieldsToTools, let holder = conditions.lockHolder {
             return Obstacle(.busy, "\(holder) holds the admin lock")
         }
-        let hasSlot = hasRoom(job.load, on: job.servers, inFirstHalf: job.followsRule)
-        return hasSlot ? nil : Scheduler.busyServers
+        return hasSlots(for: job, map) ? nil : Scheduler.busyServers
     }
 
-    /// Returns whether a slot is free; `inFirstHalf` leaves the other half of them to other jobs.
-    func hasRoom(_ load: Load, on servers: [ServerKey], inFirstHalf: Bool = false) -> Bool {
-        func share(of limit: Int) -> Int { inFirstHalf ? (limit + 1) / 2 : limit }
-        return (loads[load] ?? 0) < share(of: load.limits.cluster)
-            && servers.allSatisfy { (serverLoads[$0]?[load] ?? 0) < share(of: load.limits.server) }
+    func hasSlots(for job: Job, _ map: some ClusterMap) -> Bool {
+        slots.canMeet(slots.demand(of: job, map), inFirstHalf: job.followsRule)
     }
 
     // MARK: Job lifecycle
@@ -455,7 +445,8 @@ package struct Scheduler: Sendable {
         assert(
             (planned.kind.isControl ? controlling : running)[planned.volume] == nil,
             "a volume runs one job at a time")
-        assert(hasRoom(planned.load, on: planned.servers), "a job starts within the load limits")
+        let demand = slots.demand(of: planned, map)
+        assert(slots.canMeet(demand), "a job starts within the load limits")
         var job = planned
         if !job.kind.isControl, let set = ReplicaSet(job.volume, in: map),
             VolumeHealth(set, map, self, conditions).isHealthy
@@ -470,24 +461,15 @@ package struct Scheduler: Sendable {
         job.state = .running
         job.begun = conditions.wallSeconds
         job.begunAt = conditions.now
-        count(job, 1)
+        job.knownDrains = map.drains
+        job.slots = demand.map(\.slot)
+        slots.take(job.slots)
         claims.add(job)
         if job.kind.isControl { controlling[job.volume] = job } else { running[job.volume] = job }
         if !job.kind.isControl, restriction(of: job.volume) != nil {
             restrictionChanges.append(job.volume)
         }
         return job
-    }
-
-    private mutating func count(_ job: Job, _ change: Int) {
-        loads[job.load, default: 0] += change
-        assert(loads[job.load, default: 0] >= 0, "a job frees only the load that it took")
-        for server in job.servers {
-            serverLoads[server, default: [:]][job.load, default: 0] += change
-            if serverLoads[server]?.values.allSatisfy({ $0 == 0 }) == true {
-                serverLoads[server] = nil
-            }
-        }
     }
 
     /// Plans the next part of a running job, and exchanges the job's slot for the one that the part
@@ -497,23 +479,26 @@ package struct Scheduler: Sendable {
     /// job holds no other slot, which rules out a deadlock. It already counts against the limits
     /// for new jobs, so that they cannot starve it.
     mutating func startPart(
-        of id: VolumeID, now: Duration, _ plan: (Scheduler) throws(Obstacle) -> Job?
+        of id: VolumeID, _ map: some ClusterMap, now: Duration,
+        _ plan: (Scheduler) throws(Obstacle) -> Job?
     ) throws(Obstacle) -> Job? {
         guard var job = running[id] else { preconditionFailure("volume \(id) has no running job") }
         // The planner avoids busy servers, and must not count this job among their work.
-        count(job, -1)
+        slots.release(job.slots)
         claims.end(job, now: now)
         job.claims = []
         // On every exit, the job counts again under the load that it has by then.
         defer {
-            count(job, 1)
+            slots.take(job.slots)
             running[id] = job
         }
         guard let part = try plan(self) else { return nil }
         if (job.load, job.servers) != (part.load, part.servers) { slotVersion += 1 }
         job.load = part.load
         job.servers = part.servers
-        job.awaitsSlot = isSlotTaken(for: part, of: id)
+        let demand = slots.demand(of: part, map)
+        job.slots = demand.map(\.slot)
+        job.awaitsSlot = isSlotTaken(demand, besides: id)
         if job.awaitsSlot { throw Scheduler.busyServers }
         job.claims = part.claims
         claims.add(job)
@@ -521,15 +506,12 @@ package struct Scheduler: Sendable {
     }
 
     /// Returns whether the working jobs of other volumes leave no slot for a part.
-    private func isSlotTaken(for part: Job, of id: VolumeID) -> Bool {
-        let rivals = running.values.filter {
-            $0.volume != id && $0.load == part.load && !$0.awaitsSlot
+    private func isSlotTaken(_ demand: JobSlots.Demand, besides id: VolumeID) -> Bool {
+        var working = slots
+        for job in running.values where job.awaitsSlot && job.volume != id {
+            working.release(job.slots)
         }
-        let limits = part.load.limits
-        return rivals.count >= limits.cluster
-            || part.servers.contains { server in
-                rivals.count { $0.servers.contains(server) } >= limits.server
-            }
+        return !working.canMeet(demand)
     }
 
     /// Updates the recorded progress of a running job.
@@ -550,9 +532,9 @@ package struct Scheduler: Sendable {
             ? controlling.removeValue(forKey: id) : running.removeValue(forKey: id)
         guard var job = removed else { return }
         job.hasCompacted = job.isCompacting && error == nil
-        count(job, -1)
+        slots.release(job.slots)
         assert(
-            loads.values.reduce(0, +) == running.count + controlling.count,
+            slots.jobCount == running.count + controlling.count,
             "the loads count the running jobs")
         claims.end(job, now: conditions.now)
         // A control job that another step has overtaken is simply repeated.

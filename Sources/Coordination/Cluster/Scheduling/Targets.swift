@@ -90,7 +90,7 @@ struct Targets<Map: ClusterMap> {
             staying.count(onHostOf: server), lacksHeadroom ? 1 : 0,
             // A copy waits for a busy server rather than filling an idle one.
             fill > DiskFill.high ? 1 : 0,
-            planner.scheduler.hasRoom(.transfer, on: [server.key]) ? 0 : 1, fill
+            planner.scheduler.slots.hasRoom(.transfer, on: server) ? 0 : 1, fill
         )
     }
 
@@ -180,7 +180,9 @@ struct Targets<Map: ClusterMap> {
 
     /// Returns the running jobs that are copying a volume to the server.
     private func incoming(_ server: ServerKey, _ diskType: String) -> [Job] {
-        planner.scheduler.running.values.filter { job in
+        let slot = JobSlot(load: .transfer, place: .server(server))
+        guard planner.scheduler.slots.count(slot) > 0 else { return [] }
+        return planner.scheduler.running.values.filter { job in
             job.target?.key == server && job.diskType == diskType && job.load == .transfer
                 && job.shards.isEmpty
                 && !planner.map.replicas(of: job.volume).contains { $0.server.key == server }

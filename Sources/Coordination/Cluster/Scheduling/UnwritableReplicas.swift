@@ -27,6 +27,18 @@ struct UnwritableReplicas<Map: ClusterMap> {
         return set.members.filter(\.isUnwritable).map(\.directory)
     }
 
+    /// Returns `false` for a non-member that would only fail to catch up, and fill its disk.
+    func mayRejoin(_ replica: ObservedReplica) -> Bool {
+        if planner.scheduler.notes[set.id]?.sidelined.contains(replica.directory) == true {
+            return false
+        }
+        guard let member = set.members.first(where: { $0.base?.id == replica.base?.id }),
+            member.liveSize > replica.liveSize, let space = planner.map.space(under: replica),
+            space.totalBytes > 0
+        else { return true }
+        return member.liveSize - replica.liveSize <= space.freeBytes
+    }
+
     /// Returns a job that moves a member which has been unwritable for the repair delay.
     func evacuation(_ note: inout VolumeSchedulingState) -> Job? {
         guard let since = note.unwritableSince, let delay = planner.scheduler.settings.repairDelay,
@@ -60,7 +72,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
     /// Returns whether a copy of the member would take writes.
     private func isWorthMoving(_ member: ObservedReplica) -> Bool {
         guard member.isUnwritable else { return false }
-        return space(under: member)?.isOpen == false || set.members.contains { !$0.info.isReadOnly }
+        return planner.map.space(under: member)?.isOpen == false
+            || set.members.contains { !$0.info.isReadOnly }
     }
 
     /// Plans to delete an excluded replica that keeps a repair from its own server.
@@ -83,14 +96,19 @@ struct UnwritableReplicas<Map: ClusterMap> {
     func canDelete(_ replica: ObservedReplica) -> Bool {
         guard !replica.server.isSilent else { return false }
         guard replica.isUnwritable, !planner.map.isDrained(replica),
-            let space = space(under: replica)
+            let space = planner.map.space(under: replica)
         else { return true }
         return space.isOpen || space.lendsReserve || space.freeBytes == 0
     }
 
-    private func space(under replica: ObservedReplica) -> DirectoryRoom? {
-        planner.map.disks(of: replica.server.key, diskType: replica.diskType)
-            .first { $0.directory == replica.directory }?.space
+}
+
+extension ClusterMap {
+    /// Returns the space of a replica's directory, if its server reports that.
+    func space(under replica: ObservedReplica) -> DirectoryRoom? {
+        disks(of: replica.server.key, diskType: replica.diskType).first {
+            $0.directory == replica.directory
+        }?.space
     }
 }
 

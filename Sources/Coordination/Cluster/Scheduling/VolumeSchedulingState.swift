@@ -17,6 +17,7 @@ package struct SchedulerSettings: Sendable {
     /// How often the members of each volume are compared; `nil` disables audits.
     package var auditInterval: Duration?
     package var garbageThreshold = 0.3
+    package var effort = MaintenanceEffort.normal
     /// How long a full volume must be unchanged before it is encoded; `nil` encodes only on request.
     package var encodeAfter: Duration?
     /// The ratio for volumes that are encoded without naming one.
@@ -57,7 +58,7 @@ package struct Conditions: Sendable {
     }
     /// Whether the new leader is still waiting for known servers to reconnect.
     package var isWarmingUp = false
-    /// Whether many heartbeats are queued, in which case checks slow down to give them priority.
+    /// Whether heartbeats are waiting, in which case checks slow down to give them priority.
     package var hasHeartbeatBacklog = false
     /// The tool that holds the admin lock, and may be moving volumes itself.
     package var lockHolder: String?

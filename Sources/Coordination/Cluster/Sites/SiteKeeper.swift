@@ -80,7 +80,8 @@ package struct SiteKeeper: Sendable {
             overview.status.partner = nil
         }
         overview.unreadableVolumes = Array(
-            try environment.withState { scheduler, _, _ in scheduler.unreadableBases }.sorted()
+            try environment.withState { scheduler, _, _ in scheduler.findings.unreadableBases }
+                .sorted()
                 .prefix(MirrorFindings.volumeLimit))
         overview.baselineAge = now.age(of: record.baselineAt)
         overview.promotionAge = now.age(of: record.promotedAt)

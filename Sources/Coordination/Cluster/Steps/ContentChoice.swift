@@ -39,6 +39,16 @@ struct ContentChoice {
         if !hasFailed, candidates.contains(where: \.replica.info.isReadOnly) {
             candidates.removeAll { !$0.replica.info.isReadOnly }
         }
+        // A change may have failed for lack of room on one member. With another's content, that member
+        // is excluded, instead of failing every retry.
+        if !hasFailed, candidates.count > 2,
+            set.members.contains(where: { $0.status?.phase == .suspended })
+        {
+            let free = try job.environment.withState { [candidates] _, map, _ in
+                candidates.map { map.space(under: $0.replica)?.freeBytes ?? 0 }
+            }
+            candidates = zip(candidates, free).filter { $1 == free.max() }.map(\.0)
+        }
         // The first attempt takes the first witness, because a merge writes to that one. Undoing an
         // interrupted merge would give the old versions new append times, with which they would win
         // the next merge. Retries rotate, so that an unreachable witness is not chosen every time.

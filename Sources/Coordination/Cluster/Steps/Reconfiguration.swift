@@ -263,9 +263,8 @@ struct Reconfiguration: Sendable {
                 if row.memberEpoch > 0 { row.forgetEncodings(unusedBy: set.members) }
             }
             // No member can vouch before the volume has resumed, and any may be rolled back until then.
-            if var resumption, !hasResumed {
-                resumption.epoch = min(resumption.epoch, ReplicaEvidence(set).newestStoredEpoch)
-                row.resumption = resumption
+            if let resumption, !hasResumed {
+                row.keepPending(resumption, storedEpoch: ReplicaEvidence(set).newestStoredEpoch)
             }
             row.beginEpoch(count: isFanningOut ? 2 : 1)
         }.epoch
@@ -547,9 +546,7 @@ struct Reconfiguration: Sendable {
             }
             if let domain = change.domain { row.encodings.domain = domain }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
-            if row.resumption?.digest == nil {
-                if digest == nil { row.resumption = nil } else { row.resumption?.digest = digest }
-            }
+            row.resume(with: digest)
             row.commitMembers(
                 directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,
                 replication: change.replication)

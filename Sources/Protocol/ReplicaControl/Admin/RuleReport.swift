@@ -61,6 +61,7 @@ package struct RuleReport: Sendable {
         if rule.encodeAfter == .never { json.field("neverEncode", true) }
         if let text = rule[.shards] { json.field("shards", text) }
         if let seconds = rule.tierAfterSeconds { json.field("tierAfterSeconds", seconds) }
+        if let count = rule.writableVolumes { json.field("writableVolumes", count) }
         if let replacedPattern { json.field("replacedPattern", document: replacedPattern) }
         if let warning { json.field("warning", warning) }
         if let collections { json.field("collections", document: collections) }
@@ -90,7 +91,7 @@ extension RuleReport: Decodable {
         ("quotaBytes", .quota, "B"), ("moveAfterSeconds", .moveAfter, "s"),
         ("moveTo", .moveTo, nil),
         ("encodeAfterSeconds", .encodeAfter, "s"), ("shards", .shards, nil),
-        ("tierAfterSeconds", .tierAfter, "s"),
+        ("tierAfterSeconds", .tierAfter, "s"), ("writableVolumes", .writableVolumes, ""),
     ]
 
     /// Decodes an object, and throws a `RuleError` that names the first invalid key.

@@ -39,6 +39,24 @@ import Testing
         }
     }
 
+    @Test func aDrainedDiskStaysSafeToRemoveDuringAnEncode() {
+        World.play(racks: [4], directories: 2, seeds: 1...2, hasErasure: true) { world in
+            let id = try world.makeVolume(0, on: [0])
+            guard let leader = world.leader else { throw World.Unmet(description: "no leader") }
+            let keys = world.machines.dropFirst().map { DrainKey.directory($0.directories[1].name) }
+            world.setDrains(keys)
+            try world.run(for: 10 * second)
+            world.submit(.encode(ShardRatio(data: 2, parity: 2), force: false), id)
+            var fewest = keys.count
+            try world.wait(for: "the encode") {
+                let drains = DrainHealth.all(leader.map, leader.scheduler, leader.conditions)
+                fewest = min(fewest, drains.count(where: \.isSafeToRemove))
+                return leader.scheduler.ended.contains { $0.kind == .encode && $0.state == .done }
+            }
+            try world.expect(fewest == keys.count, "finished drains throughout")
+        }
+    }
+
     @Test func aLoneReplicaLeavesAReadOnlyDisk() {
         World.play(racks: [2], seeds: 1...2, repairDelay: .seconds(5)) { world in
             let id = try world.makeVolume(0, on: [0])
@@ -80,8 +98,7 @@ import Testing
         World.play(racks: [3], seeds: 1...2, repairDelay: .seconds(30)) { world in
             let id = try world.makeVolume(2, on: [0, 1, 2])
             world.machines[0].stop()
-            // The machine was shut down in order, which syncs the names of its new files too.
-            try world.machines[0].disk.syncDirectory(world.machines[0].directory(of: id).path)
+
             try world.delete(0, in: id, on: 1)
             OrdinaryEvent.powerCut.begin(on: world.machines[2])
             try world.run(for: 60 * second)
