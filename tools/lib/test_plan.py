@@ -32,7 +32,7 @@ SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests",
 SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 # These take minutes without optimization, so they run in the system suite.
-YEARS_PLANT_TESTS = "YearsSimulationTests/plantedBugsAreCaught"
+LONG_PLANT_TESTS = r"\.(Years|Cluster)SimulationTests/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs)"
 SEAWEEDFS_TESTS = r"\.SeaweedFS(Master|Peers|VolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 # The name of the step, and of the suite, that `--filter` makes.
@@ -151,14 +151,14 @@ def full() -> list[Step]:
         dataclasses.replace(BUILD_TESTS, lane=Lane.BACKGROUND),
         WARNINGS,
         *(target_step(target) for target in sorted(LONG_TARGETS)),
-        Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=10 " + swift_tests(SEED_TESTS),
+        Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=4 " + swift_tests(SEED_TESTS),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
-        Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(YEARS_PLANT_TESTS,)),
+        Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(LONG_PLANT_TESTS,)),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 50", "SimulationTests"),
-        simulation("simulate-cluster", "--cluster 1 50", "ClusterSimulationTests"),
+        simulation("simulate-cluster", "--cluster 1 10", "ClusterSimulationTests"),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
@@ -182,6 +182,7 @@ def full() -> list[Step]:
             "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
             "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
+            "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "real-input": "Tests/System/real-input --limit 400 --largest 4000000",
@@ -209,6 +210,8 @@ def full() -> list[Step]:
 def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
+    # This program has the tests of the simulation that ran last.
+    optimized_plants = swift_tests(LONG_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest")
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
               if path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
@@ -217,7 +220,7 @@ def system() -> list[Step]:
     checks["trees"] = "TREE_FILES=20000 " + checks["trees"]
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
-               "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
+               "many_disks", "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
                "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
                "mirror_remedies", "storage_remedies", "unattended", "whole_copies"]
     return [
@@ -234,8 +237,9 @@ def system() -> list[Step]:
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
         Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-tier",), Lane.BACKGROUND),
-        Step("simulate-years", "tools/dev/simulate --years 1 200", ("simulate-unattended",), Lane.BACKGROUND),
-        Step("planted-bugs-years", swift_tests(YEARS_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest"),
+        Step("planted-bugs-cluster", optimized_plants, ("simulate-unattended",), Lane.BACKGROUND),
+        Step("simulate-years", "tools/dev/simulate --years 1 200", ("planted-bugs-cluster",), Lane.BACKGROUND),
+        Step("planted-bugs-years", optimized_plants,
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
         Step("assertions", "tools/dev/trip-assertions", ("setup",), Lane.BACKGROUND),

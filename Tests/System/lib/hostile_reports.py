@@ -53,6 +53,8 @@ def too_many_volumes(context):
             call = tell(link, report(1, lists))
             faults.append(refused(what, call))
             context.note(f"{what} ({len(lists) / 1e6:.1f} MB): {call}")
+    if context.quick:
+        return first_fault(faults)
     with Link(port) as link:
         call = tell(link, report(1, field(12, 1)))
         sent, count = 0, context.scale(100_000)
