@@ -104,7 +104,14 @@ class Writes:
         """Passes a file of fresh ids to `send`, which may leave `unfinished` of its uploads unanswered."""
         collection = next(self.collections)
         get(f"http://{server.master}/vol/grow?count=7&collection={collection}{self.query}")
+        # This assign uses up the key 1, with which the volumes are warmed.
+        server.file_ids(1, collection, self.query, 1)
         ids = server.file_ids(count, collection, self.query, block)
+        # A volume's first upload waits for its other replicas and for a file of its own.
+        warm = Client(int(port(server.volume)))
+        for volume in {fid.partition(",")[0] for fid in ids}:
+            warm.request("POST", f"{volume},0100000001", b"warm", {"Content-Type": "image/png"})
+        warm.close()
         path = write_lines(os.path.join(self.base, "writes.paths"), ids)
         sample, requests = send(path)
         sample.fault = sample.fault or self.check(server, ids[:requests], unfinished)
@@ -155,6 +162,11 @@ class Paced:
     def read(self, load: Reads, server: Server) -> Sample:
         with open(load.path) as file:
             paths = random.choices(file.read().split(), k=self.count)
+        return self.send(server, write_lines(os.path.join(self.base, "paced.paths"), paths), "", "get")[0]
+
+    def read_in_order(self, load: Reads, server: Server) -> Sample:
+        with open(load.path) as file:
+            paths = list(itertools.islice(itertools.cycle(file.read().split()), self.count))
         return self.send(server, write_lines(os.path.join(self.base, "paced.paths"), paths), "", "get")[0]
 
     def write(self, load: Writes, server: Server) -> Sample:

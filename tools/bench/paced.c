@@ -22,6 +22,7 @@ struct connection {
     int socket, received;
     long due;
     char response[BUFFER];
+    long dropped;
 };
 
 static void fail(const char *what) {
@@ -66,8 +67,12 @@ static int receive(struct connection *connection) {
     if (count <= 0) fail("read");
     connection->response[connection->received += count] = 0;
     char *end = strstr(connection->response, "\r\n\r\n"), *length = strcasestr(connection->response, "\r\nContent-Length:");
-    if (!end || end + 4 + (length ? atol(length + 17) : 0) > connection->response + connection->received) return 0;
-    connection->received = 0;
+    if (!end) return 0;
+    // Only the head is kept, so that a body may be larger than the buffer.
+    connection->dropped += connection->response + connection->received - (end + 4);
+    connection->received = end + 4 - connection->response;
+    if (connection->dropped < (length ? atol(length + 17) : 0)) return 0;
+    connection->received = connection->dropped = 0;
     return atoi(connection->response + 9);
 }
 

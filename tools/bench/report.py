@@ -94,8 +94,8 @@ def sections(run):
                   + ", ".join(f"{name} {number(size)} MB" for name, size in run["memory_mb"].items())]
     lines += ["", *comparison(run, "SeaweedFS"), *comparison(run, "nginx")]
     if run.get("paced"):
-        lines += ["## Latency at equal rates", "", *table(["Workload", "Requests per second", "Median, ms", "p99, ms"], [
-            [title, number(row["rate"]), *(f"{number(row['weed'][key])} / {number(row['SeaweedFS'][key])}" for key in ("p50_ms", "p99_ms"))]
+        lines += ["## Latency at equal rates", "", *table(["Workload", "Requests per second", "Median, ms", "p99, ms", "CPU, µs"], [
+            [title, number(row["rate"]), *(f"{number(row['weed'][key])} / {number(row['SeaweedFS'][key])}" for key in ("p50_ms", "p99_ms", "cpu_us"))]
             for title, row in run["paced"].items()])]
     if run["syncs"]:
         lines += ["## Syncs per write", "", *table(
