@@ -99,7 +99,9 @@ def relayed_upload(cluster, generator):
                 client.sendall(data[-1:])
                 check(client.recv(12) == b"HTTP/1.1 201", f"the {course} upload failed")
                 stored = data
+        ended = time.monotonic()
         cluster.wait("the end of the spool", lambda: spooled() == 0)
+        check(time.monotonic() - ended < 7, "the member kept its part until that expired")
         check(all(cluster.request(server.port, VIDEO).body == stored for server in cluster.servers), f"wrong bytes after the {course} upload")
 
 

@@ -148,10 +148,19 @@ def disk_stops(site, _):
     site.verify()
 
 
+def balancing_waits(site, _):
+    site.stop(site.victim)
+    site.wait("the report", lambda: site.run("status", code=1))
+    time.sleep(3)
+    check(site.request(site.leader().port, "/vol/balance", "POST").status < 300, "balancing was refused")
+    site.wait("the note", lambda: site.run("status", code=1, says="balancing waits"))
+
+
 def disk_fills(site, _):
     subprocess.run(["dd", "if=/dev/zero", f"of={site.disk.path}/log", "bs=1M"], capture_output=True, check=False)
     site.wait("the report", lambda: site.run("status", code=1, says="below -minFreeSpace"))
     site.await_overwrites_without_repair()
+    site.wait("the reason", lambda: site.run("status", code=1, says=f"changes go on without {site.victim.address}, which cannot write"))
     site.await_protection()
     (site.disk.path / "log").unlink()
     site.verify()
@@ -220,6 +229,6 @@ def machine_never_returns(site, _):
 if __name__ == "__main__":
     if enter_private_mounts():
         run_scenarios("unattended", __doc__, [server_stops, disk_stops, disk_fills, disk_turns_read_only, disk_is_replaced, machine_is_late,
-                                              machine_never_returns, large_file_does_not_fit], Site, Site.set_up)
+                                              machine_never_returns, large_file_does_not_fit, balancing_waits], Site, Site.set_up)
     else:
         skip("unattended clusters", "this user cannot mount")

@@ -6,7 +6,6 @@ import Synchronization
 
 /// An open `.dat` file: a superblock followed by records.
 final class DataFile: Sendable {
-
     /// The read size for verifying large needles.
     static let verifyPiece = 1 << 20
 

@@ -68,7 +68,6 @@ extension Volume {
         else { return nil }
         do throws(NeedleError) {
             let data = generation.data
-
             let needle: StoredNeedle
             if extent == .metadata, let described = try readMetadata(key, entry, in: data) {
                 needle = described

@@ -117,12 +117,10 @@ public final class VolumeStore: Sendable {
     package let baseReaders: WorkerPool
     private let syncs = SharedDurations()
     let bypass: CacheBypass?
-
     /// How maintenance writes large files; `nil` if direct I/O is switched off.
     package var bulkPolicy: BulkWriter.Policy? { bypass?.bulkPolicy }
     /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
-
     private let locks: Mutex<[DirectoryLock]>
     /// The server's persistent id, which is the id of its first usable directory.
     public let serverID: String
@@ -180,14 +178,12 @@ public final class VolumeStore: Sendable {
         serverID = usable[0].id
         directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
-
         bypass = CacheBypass(
             bytesPerSecond: configuration.cachedBytesPerSecond, directories: workers.count)
         baseReaders =
             configuration.bases == nil
             ? WorkerPool(name: "base", count: 0)
             : WorkerPool(name: "base", upTo: max(64, 8 * workers.count), waitingLimit: 4096)
-
         recorder = WorkerPool(name: "inventory", count: 1)
         for (directory, failure) in zip(configuration.directories, space.failures) {
             guard let failure else { continue }

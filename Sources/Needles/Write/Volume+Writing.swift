@@ -78,6 +78,16 @@ extension Volume {
             }, closers: environment.maintainers)
     }
 
+    /// Throws unless the volume's disk has `bytes` free, or cannot be measured; blocks.
+    package func requireFreeSpace(_ bytes: UInt64) throws(NeedleError) {
+        guard let free = try? environment.disk.space(at: paths.directory).available, free < bytes
+        else { return }
+        throw .diskFull(
+            "the upload and its temporary file need \(Quantity.size(bytes)) in "
+                + "\(paths.directory), which has \(Quantity.size(free)) free"
+        )
+    }
+
     func enqueue(_ operation: Operation) { committer.enqueue(operation, for: self) }
 
     /// Runs `body` on the commit thread between two batches, and waits for its result.

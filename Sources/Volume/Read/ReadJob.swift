@@ -79,7 +79,6 @@ struct ReadJob: Sendable {
         let key = fileID.key
         let cookie = fileID.cookie
         do {
-
             switch try volume.readCached(
                 key, cookie: cookie, includeDeleted: includesDeleted, extent: ask.contentExtent)
             {

@@ -5,7 +5,6 @@ import Locks
 
 /// Periodically reads and verifies all stored data, with one ``Scrubber`` per data directory.
 final class BackgroundScrub: Sendable {
-
     let pool: WorkerPool
     private let store: VolumeStore
     private let scrubbers: [Scrubber]

@@ -85,6 +85,10 @@ final class SpoolWriter {
     /// Whether the budget has refused memory, so that all pieces must be written before more arrives.
     private var isShort = false
     private var hasSpool = false
+    /// The space that another member's file needs, until the first disk job has checked that.
+    ///
+    /// Filling the disk in vain would turn all its replicas read-only for a moment.
+    private var uncheckedBytes: UInt64?
     private(set) var relay: BodyRelay?
     /// The total number of bytes received.
     private(set) var total: UInt64 = 0
@@ -101,6 +105,9 @@ final class SpoolWriter {
         self.headers = headers
         self.onWritten = onWritten
         budget = context.budget
+        if case .member = context.head.form {
+            uncheckedBytes = context.request.contentLength.map { 2 * min($0, context.sizeLimit) }
+        }
         let needsMD5 = !headers.contentMD5.isEmpty || !context.head.contentMD5.isEmpty
         spoolState = SpoolState(isGzip: headers.coding.isGzip, needsMD5: needsMD5)
     }
@@ -110,6 +117,7 @@ final class SpoolWriter {
         spoolState.resume(spool)
         hasSpool = true
         total = spool.length
+        uncheckedBytes? += total
     }
 
     /// Whether the caller must stop appending until the write in flight has completed.
@@ -204,7 +212,11 @@ final class SpoolWriter {
         hasSpool = true
         let spoolState = spoolState
         let volume = context.volume
-        context.onDisk({ try spoolState.write(piece, volume) }) { [self] result in
+        let write = { @Sendable [needed = uncheckedBytes.take()] in
+            if let needed { try volume.requireFreeSpace(needed) }
+            return try spoolState.write(piece, volume)
+        }
+        context.onDisk(write) { [self] result in
             writingBytes = nil
             if !isShort, piece.readableBytes >= SpoolWriter.pieceBytes { spare = piece }
             if case .success(let spool) = result, onWritten != nil {

@@ -13,7 +13,7 @@ struct BodyPrefix: Sendable, Hashable {
 final class BodyPrefixes: Sendable {
     /// The maximum number of spools, each of which has an open file.
     private static let limit = 256
-    /// How long a spool waits, since nothing tells a member that the client has given up.
+    /// How long a spool waits, in case its sender has stopped.
     private static let lifetime = Duration.seconds(10)
 
     private struct Key: Hashable {

@@ -1,3 +1,4 @@
+import Platform
 import HTTPServer
 import Replication
 import HTTPClient
@@ -23,12 +24,27 @@ final class BodyRelay: Sendable {
         var waiter: (@Sendable (BodyPrefix?) -> Void)?
     }
 
-    private let id = UInt64.random(in: 1 ... .max)
-    private let spool: Spool
-    private let file: FileID
-    private let path: WritePath
-    private let volume: Volume
-    private let loop: Loop
+    /// What the request for a piece needs, which the last one keeps beyond the relay's end.
+    private struct Route {
+        let id = UInt64.random(in: 1 ... .max)
+        let spool: Spool
+        let file: FileID
+        let peers: PeerClient
+        let pool: WorkerPool
+        let loop: Loop
+
+        /// Sends a part of the spool, and tells `then` whether the member has kept it.
+        func send(_ piece: Range<UInt64>, to peer: String, then: @escaping (Bool) -> Void) {
+            var request = MemberMessage.request(
+                extending: BodyPrefix(id: id, length: piece.lowerBound), to: piece.upperBound,
+                of: spool, file, to: peer,
+                token: peers.writeToken(file), pool: pool, on: loop)
+            request.timeout = ReplicatedWrite.spareMemberTimeout
+            peers.http.send(request, on: loop) { then((try? $0.get())?.status == 202) }
+        }
+    }
+
+    private let route: Route
     /// The members that still get pieces.
     private let members: Mutex<[String: Progress]>
 
@@ -37,17 +53,24 @@ final class BodyRelay: Sendable {
         guard !context.head.isReplicate, spool.length >= Self.pieceBytes.lowerBound,
             let others = context.handler.replicas.members(of: context.volume), !others.isEmpty
         else { return nil }
-        self.spool = spool
-        file = context.head.fileID
-        path = context.handler.path
-        volume = context.volume
-        loop = context.exchange.loop
+        route = Route(
+            spool: spool, file: context.head.fileID, peers: context.handler.path.peers,
+            pool: context.handler.directories[context.volume].disk, loop: context.exchange.loop)
         members = Mutex(Dictionary(others.map { ($0, Progress()) }) { first, _ in first })
+    }
+
+    deinit {
+        // The upload was refused or abandoned, so an empty piece makes the members drop their parts.
+        for (peer, progress) in members.withLock({ $0 }) where progress.sent > 0 {
+            route.loop.execute { [route, sent = progress.sent] in
+                route.send(sent..<sent, to: peer) { _ in }
+            }
+        }
     }
 
     /// Sends what the spool has gained to the members that are idle; called on the upload's loop.
     func advance() {
-        let length = spool.length
+        let length = route.spool.length
         let due = members.withLock { members in
             let due = members.filter {
                 !$1.isSending && length - $1.sent >= Self.pieceBytes.lowerBound
@@ -57,12 +80,8 @@ final class BodyRelay: Sendable {
         }
         for (peer, start) in due {
             let end = min(length, start + Self.pieceBytes.upperBound)
-            var request = MemberMessage.request(
-                extending: BodyPrefix(id: id, length: start), to: end, of: spool, file, to: peer,
-                token: path.peers.writeToken(file), pool: path.directories[volume].disk, on: loop)
-            request.timeout = ReplicatedWrite.spareMemberTimeout
-            path.peers.http.send(request, on: loop) { [self] result in
-                endPiece(to: peer, at: (try? result.get())?.status == 202 ? end : nil)
+            route.send(start..<end, to: peer) { [self] isKept in
+                endPiece(to: peer, at: isKept ? end : nil)
             }
         }
     }
@@ -74,7 +93,7 @@ final class BodyRelay: Sendable {
             if let end, waiter == nil { members[peer] = Progress(sent: end) }
             return waiter
         }
-        waiter?(end.map { BodyPrefix(id: id, length: $0) })
+        waiter?(end.map { BodyPrefix(id: route.id, length: $0) })
     }
 
     /// Calls `then` with the part of `body` that a member has, which only one attempt can use.
@@ -82,13 +101,13 @@ final class BodyRelay: Sendable {
         of body: NeedleContent.Body, on peer: String,
         then: @escaping @Sendable (BodyPrefix?) -> Void
     ) {
-        guard case .spool(let stored) = body, stored === spool else { return then(nil) }
+        guard case .spool(let stored) = body, stored === route.spool else { return then(nil) }
         let sent = members.withLock { members -> UInt64? in
             guard let progress = members[peer], progress.waiter == nil else { return 0 }
             guard progress.isSending else { return members.removeValue(forKey: peer)?.sent }
             members[peer]?.waiter = then
             return nil
         }
-        if let sent { then(sent > 0 ? BodyPrefix(id: id, length: sent) : nil) }
+        if let sent { then(sent > 0 ? BodyPrefix(id: route.id, length: sent) : nil) }
     }
 }

@@ -88,7 +88,7 @@ enum MemberMessage {
         return body.request(to: address, consume head, tail: ByteBuffer(), pool: pool, on: loop)
     }
 
-    /// Returns the request that lengthens a member's prefix of an upload.
+    /// Returns the request that lengthens a member's prefix of an upload, or drops it if `end` adds nothing.
     ///
     /// It has an epoch but no version, so that an earlier release refuses it.
     static func request(

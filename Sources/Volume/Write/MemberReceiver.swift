@@ -53,7 +53,8 @@ extension WriteHandler {
         after prefix: BodyPrefix, isLast: Bool
     ) {
         let spool = prefixes.take(prefix, of: head.fileID)
-        guard spool != nil || prefix.length == 0 else {
+        let isDropped = !isLast && request.contentLength == 0
+        guard !isDropped, spool != nil || prefix.length == 0 else {
             return exchange.respond(MemberMessage.lacksPrefix, body: .empty) { _ in }
         }
         let context = UploadContext(
