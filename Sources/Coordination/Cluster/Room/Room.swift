@@ -34,6 +34,8 @@ struct Room {
     private(set) var addedReserve: UInt64 = 0
     /// Whether the level at which status warns, and not `-minFreeSpace`, limits some disk.
     private var endsAtWarning = false
+    /// The directories that other jobs are going to fill, of which their server may not know yet.
+    private var promised: Set<DirectoryID> = []
 
     /// Creates the room that a server has reported, without the claims of jobs.
     init(of server: ConnectedServer, diskType: String, _ map: some ClusterMap) {
@@ -54,7 +56,13 @@ struct Room {
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
         where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
-            if planner.terms.awaitsOtherJobs { giveBack(claim) } else { take(claim) }
+            if planner.terms.awaitsOtherJobs {
+                giveBack(claim)
+            } else if planner.terms.headroom == .everywhere {
+                takeWhereverItMayGo(claim)
+            } else {
+                take(claim)
+            }
         }
         for claim in planner.terms.setAside where claim.server == server.key { take(claim) }
     }
@@ -110,6 +118,27 @@ struct Room {
             }
             disks[index].space.usableBytes -= min(claim.bytes, disks[index].space.usableBytes)
             disks[index].space.freeBytes -= min(claim.bytes, disks[index].space.freeBytes)
+        }
+    }
+
+    /// Deducts a claim without a directory from every disk, since its server need not choose the roomiest.
+    private mutating func takeWhereverItMayGo(_ claim: RoomClaim) {
+        let before = disks
+        take(claim)
+        if let directory = claim.directory {
+            promised.insert(directory)
+            return
+        }
+        for index in disks.indices {
+            let usable = before[index].space.usableBytes
+            disks[index].space.usableBytes = usable - min(claim.bytes, usable)
+        }
+    }
+
+    /// Returns whether the server could put a copy into the room that another job counts on.
+    func mayDisplaceOtherJob(with bytes: UInt64) -> Bool {
+        disks.contains {
+            $0.directory.map(promised.contains) == true && $0.space.usableBytes < bytes
         }
     }
 

@@ -174,8 +174,9 @@ struct Targets<Map: ClusterMap> {
             return "\(url) has no room for another \(DiskTypeName.shown(type)) volume"
                 + (shortage.map { " (\($0))" } ?? "")
         }
-        return planner.room(on: server, for: set, asThin: asThin).shortage(
-            of: bytes, needsSlot: !isThin)
+        let room = planner.room(on: server, for: set, asThin: asThin)
+        if let shortage = room.shortage(of: bytes, needsSlot: !isThin) { return shortage }
+        return room.mayDisplaceOtherJob(with: bytes) ? "another job needs the room on \(url)" : nil
     }
 
     /// Returns the running jobs that are copying a volume to the server.
