@@ -106,6 +106,12 @@ extension World {
     ///
     /// An audit finds it, or a reconfiguration that meets changes of other keys.
     func divergeOnce() throws(Violation) {
+        // A heartbeat that a fault has delayed holds back the later ones of its stream.
+        let lastDelivery = machines.compactMap(\.server?.connection?.lastDelivery).max() ?? now
+        if lastDelivery > now + second {
+            tell("heartbeats are delayed for \((lastDelivery - now) / millisecond) ms more")
+            try run(for: lastDelivery - now)
+        }
         guard let leader, settings.balanceInterval == nil,
             !leader.scheduler.balance.isRunning,
             let set = oracle.ids.compactMap({ ReplicaSet($0, in: leader.map) })

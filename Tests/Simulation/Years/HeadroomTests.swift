@@ -44,6 +44,19 @@ import Testing
         #expect(volume.replicas[0].disk.hardware.type == "")
     }
 
+    @Test(arguments: plants) func aMovesSecondReplicaAlsoAvoidsAFillingDisk(_ plant: Plant?) throws
+    {
+        let both: [(type: String, gibibytes: UInt64)] = [("ssd", 400), ("", 400)]
+        let site = try ModelSite(
+            [both, both, [("", 400)], [("", 400)]], replication: 1, plant: plant,
+            rule: [.disk: "ssd", .moveAfter: "1d", .moveTo: "hdd"])
+        let volume = try site.upload(8 << 10)
+        for number in [1, 3] { site.cluster.disks[number].temporaryBytes = 355 * gibibyte }
+        site.wait(2 * day)
+        expectHeadroom(in: site)
+        #expect(volume.replicas.map(\.disk.hardware.type) == ["", ""])
+    }
+
     @Test(arguments: plants) func anEncodeUsesOtherDisks(_ plant: Plant?) throws {
         let site = try ModelSite(
             Array(repeating: [("", 400)], count: 4), plant: plant,

@@ -81,8 +81,9 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// Returns the planner for a step, which leaves the disks their headroom if the step can wait.
     private func stepPlanner(for step: DueStep) -> Planner<Map> {
-        guard !completesCopy, !isHalfMoved else { return planner }
-        return planner.keeping(step.kind == .migrate ? .everywhere : .whereLeft)
+        guard !completesCopy else { return planner }
+        return planner.keeping(
+            step.kind == .migrate ? .everywhere : .whereLeft, usingMargin: isHalfMoved)
     }
 
     /// An operator's decode ends what the volume has inherited from the source of its copy.

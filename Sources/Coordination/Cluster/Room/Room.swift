@@ -52,7 +52,7 @@ struct Room {
 
     init(of server: ConnectedServer, for set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
         self.init(of: server, diskType: set.diskType, planner.map)
-        keep(planner.terms.headroom)
+        keep(planner.terms.headroom, usingMargin: planner.terms.usesMargin)
         for claim in planner.scheduler.claims.on(server.key, now: planner.conditions.now)
         where claim.diskType == diskType && claim.reservedFor != set.id {
             // A measurement may or may not include a claim, and the job may free as much again.
@@ -68,7 +68,7 @@ struct Room {
     }
 
     /// Leaves only the space whose use makes status warn neither of a disk, nor of all together.
-    private mutating func keep(_ headroom: RoomTerms.Headroom) {
+    private mutating func keep(_ headroom: RoomTerms.Headroom, usingMargin: Bool) {
         guard headroom != .nowhere else { return }
         func limit(total: UInt64, free: UInt64) -> UInt64 {
             let bytes = SpaceReport.bytesUntilWarning(total: total, free: free)
@@ -86,8 +86,8 @@ struct Room {
             let bytes = min(together, limit(total: space.totalBytes, free: space.freeBytes))
             if bytes < space.usableBytes { endsAtWarning = true }
             let usable = min(bytes, space.usableBytes)
-            disks[index].space.usableBytes =
-                usable - min(usable, space.totalBytes / Self.marginDivisor)
+            let margin = space.totalBytes / Self.marginDivisor / (usingMargin ? 4 : 1)
+            disks[index].space.usableBytes = usable - min(usable, margin)
         }
     }
 

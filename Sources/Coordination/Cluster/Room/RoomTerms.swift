@@ -11,6 +11,8 @@ struct RoomTerms {
     }
 
     var headroom = Headroom.nowhere
+    /// Whether the job continues a move, and so may use most of the margin that its first job left.
+    var usesMargin = false
     /// Whether the planner counts on the room that other jobs may leave when they have ended.
     var awaitsOtherJobs = false
     /// The space that the job has set aside for its later steps.
@@ -21,8 +23,11 @@ extension Planner {
     /// A planner that counts on the room which other jobs may leave when they have ended.
     var afterOtherJobs: Planner { changingTerms { $0.awaitsOtherJobs = true } }
 
-    func keeping(_ headroom: RoomTerms.Headroom) -> Planner {
-        changingTerms { $0.headroom = headroom }
+    func keeping(_ headroom: RoomTerms.Headroom, usingMargin: Bool = false) -> Planner {
+        changingTerms {
+            $0.headroom = headroom
+            $0.usesMargin = usingMargin
+        }
     }
 
     func settingAside(_ claims: [RoomClaim]) -> Planner { changingTerms { $0.setAside += claims } }
