@@ -241,7 +241,12 @@ final class UnevenCluster {
                 machine.leave(0, in: slot)
             }
         }
-        try world.run(for: 6 * second)
+        // The leader learns of the space that an expired volume frees only with the next heartbeat.
+        var usable: [[UInt64]]
+        repeat {
+            usable = running.map(\.usable)
+            try world.run(for: 6 * second)
+        } while usable != running.map(\.usable)
     }
 
     /// Returns whether a job has succeeded, as it must if it `fits` and is not interrupted.
