@@ -36,6 +36,7 @@ from deploy import ROOT, WEED, Host, Lab, curl, kubelet, skip
 CHART, ALL_OPTIONS = ROOT / "deploy/helm/weed", ROOT / "Tests/Fixtures/chart-values.yaml"
 NAME_LAG_SECONDS = 30
 # These are the releases that had a chart.
+TIER_VALUES = "tier.secretName=bucket-keys,tier.caSecret=store-ca,tier.prune.secretName=delete-keys"
 RELEASED_CHARTS = {"0.4.0": "1014c485", "0.5.0": "3a88cd4b"}
 PROGRAMS = {
     "names": ["helm"],
@@ -128,6 +129,9 @@ def check_api(scratch):
         assert done.returncode != 0 and reason in done.stderr, f"{wrong}: {done.stderr}"
     tiered = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", "tier.secretName=bucket-keys"))
     assert [one["metadata"]["name"] for one in tiered if "bucket-keys" in str(one)] == ["weed-volume"], "other pods get the bucket's keys"
+    tiered = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", TIER_VALUES))
+    for word, users in ("delete-keys", ["weed-prune"]), ("store-ca", both := ["weed-prune", "weed-volume"]), ("WEED_TIER_CA", both):
+        assert sorted(one["metadata"]["name"] for one in tiered if word in str(one)) == users, f"other pods have {word}"
     manifest = deploy.EXAMPLES / "kubernetes.yaml"
     assert run(ROOT / "tools/dev/generate-manifest") == manifest.read_text(), "run tools/dev/generate-manifest"
 
@@ -163,7 +167,7 @@ def check_api(scratch):
             run("kubectl", "label", "namespace", namespace, *(f"pod-security.kubernetes.io/{mode}=restricted" for mode in ["enforce", "warn"]))
         apply = ["kubectl", "--warnings-as-errors", "apply", "--server-side", "--validate=strict"]
         run(*apply, "-n", "plain", "-f", manifest)
-        run(*apply, "-n", "chart", "--dry-run=server", "-f", "-", input=run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS))
+        run(*apply, "-n", "chart", "--dry-run=server", "-f", "-", input=run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", TIER_VALUES))
         run("helm", "install", "-n", "chart", "weed", CHART, "-f", ALL_OPTIONS)
         run("kubectl", "--warnings-as-errors", "-n", "chart", "create", "job", "--from=cronjob/weed-backup", "now")
         wait("the admission of 13 pods", lambda: len(run("kubectl", "get", "pods", "-A", "-o", "name").split()) == 13)

@@ -79,6 +79,12 @@ backup:
   podAnnotations: {}
 tier:
   secretName: ""
+  caSecret: ""
+  prune:
+    secretName: ""
+    schedule: ""
+    resources:
+      requests: {cpu: 100m, memory: 128Mi}
 mirror:
   peer: ""
   limitMBps: 50

@@ -132,8 +132,18 @@ backup:
 
 tier:
   # A Secret with WEED_TIER_URL, WEED_TIER_REGION, WEED_TIER_ACCESS_KEY and WEED_TIER_SECRET_KEY; see docs/operations/tier.md. Only the
-  # volume servers get it, and they read it when they start.
+  # volume servers and the prune job get it. Servers read it when they start, so restart them after a change.
   secretName: ""
+  # A Secret whose ca.crt has the private CA of the store.
+  caSecret: ""
+  prune:
+    # A Secret with a WEED_TIER_ACCESS_KEY and WEED_TIER_SECRET_KEY that may delete. If set, a CronJob runs `weed tier prune -yes`.
+    # Never set it on a cluster that was started from a copy of another one's disks.
+    secretName: ""
+    # Without a schedule, the job runs only when you start it.
+    schedule: ""
+    resources:
+      requests: {cpu: 100m, memory: 128Mi}
 
 mirror:
   # The masters of the other site, as host:port with commas. If set, a Deployment runs `weed mirror run`, which must reach all servers of

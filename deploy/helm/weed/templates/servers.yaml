@@ -82,6 +82,10 @@ spec:
       {{- include "weed.podMetadata" (list $ $role) | nindent 6 }}
     spec:
       {{- include "weed.pod" $ | nindent 6 }}
+        {{- $storeCA := ternary "" $.Values.tier.caSecret $isMaster }}
+        {{- with $storeCA }}
+        - {name: tier-ca, secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- end }}
       terminationGracePeriodSeconds: 60
       {{- with $own.nodeSelector }}
       nodeSelector: {{ toJson . }}
@@ -115,12 +119,18 @@ spec:
             {{- range $index, $disk := $disks }}
             - {name: {{ quote $disk.name }}, mountPath: {{ index $paths $index }}}
             {{- end }}
+            {{- if $storeCA }}
+            - {name: tier-ca, mountPath: /etc/tier, readOnly: true}
+            {{- end }}
           {{- if and (not $isMaster) $.Values.tier.secretName }}
           envFrom:
             - secretRef: {name: {{ quote $.Values.tier.secretName }}}
           {{- end }}
           env:
             {{- include "weed.environment" $ | nindent 12 }}
+            {{- if $storeCA }}
+            - {name: WEED_TIER_CA, value: /etc/tier/ca.crt}
+            {{- end }}
             {{- if and (not $isMaster) (ne $.Values.spread.nodes "required") }}
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
