@@ -321,7 +321,7 @@ let package = Package(
                 "Bytes", "DiskSupport", "Erasure", "Locks", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
-        tests("S3Tests", ["Model", "S3"]),
+        tests("S3Tests", ["HTTPClient", "Model", "S3"]),
         tests("SecurityTests", ["Locks", "Security", "TestSupport"]),
         .testTarget(
             name: "SimulationTests",

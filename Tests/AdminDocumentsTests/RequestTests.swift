@@ -46,6 +46,7 @@ private struct Query: QueryParameters {
             (.decode(isForced: true), "decode&volumeId=3&force=true"),
             (.verifyShards, "verifyShards&volumeId=3"),
             (.discardShards, "discardShards&volumeId=3"),
+            (.discardUpload, "discardUpload&volumeId=3"),
         ]
         var kinds: Set<String> = []
         for (request, text) in cases {
@@ -83,7 +84,7 @@ private struct Query: QueryParameters {
         (
             "kind=melt&volumeId=3",
             "kind is required: repair, replication, migrate, remove, discard, delete, merge, "
-                + "accept, forget, encode, tier, decode, verifyShards or discardShards"
+                + "accept, forget, encode, tier, decode, verifyShards, discardShards or discardUpload"
         ),
         ("kind=forgetServer", "node is required: the host:port of a volume server"),
         ("kind=remove&volumeId=3&force=1", "force must be true or false"),

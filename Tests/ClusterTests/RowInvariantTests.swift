@@ -36,6 +36,7 @@ import Testing
             case .membersFitMode: row(.established, .single)
             case .unequalMembersAreCompatible: row(.adopting)
             case .retiredIsNotListed: row(memberEpoch: 5) { $0.retired = [7] }
+            case .resumableIsRetired: row { $0.resumable = Self.encoding }
             }
         #expect(RowInvariant.check(row(), new) == rule)
     }

@@ -20,4 +20,9 @@ import Testing
                 """, mounted: "/dev/sdc /absent/two xfs rw 0 0\n")
         #expect(table.bareMountPoint(above: path) == point)
     }
+
+    @Test func aTableMayHaveWindowsLineEnds() {
+        let table = MountTable(wanted: "# disks\r\nUUID=2 /absent/one xfs\r\n", mounted: "")
+        #expect(table.bareMountPoint(above: "/absent/one/weed") == "/absent/one")
+    }
 }

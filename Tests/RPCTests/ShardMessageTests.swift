@@ -34,7 +34,8 @@ import WireMessages
         }
         operations += [
             .verify(shard(3).id), .remove(shard(3).id, nonce: 8), .freeze(name, as: 6),
-            .locate(shard(0).id), .findObjects(3, encoding, 9),
+            .locate(shard(0).id), .findObjects(3, encoding, 9, patienceSeconds: 30),
+            .describeUpload(3, encoding, 9),
             .extract(
                 ShardExtraction(
                     volume: name, diskType: "ssd", encoding: encoding, sources: places,
@@ -45,7 +46,7 @@ import WireMessages
                 try ShardOperation(.init(serializedBytes: sent.message.serializedBytes())) == sent)
         }
         let changes: [(inout VolumeServerPb_ShardOperation) -> Void] = [
-            { $0.action = 8 }, { $0.encoding = [] }, { $0.collection = "a/b" },
+            { $0.action = 9 }, { $0.encoding = [] }, { $0.collection = "a/b" },
             { $0.targets[0].number = 32 }, { $0.targets[0].address = "" },
         ]
         for change in changes {

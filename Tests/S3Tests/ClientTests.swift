@@ -1,3 +1,4 @@
+import HTTPClient
 import Model
 import Testing
 
@@ -43,7 +44,8 @@ import Testing
     ) throws {
         let body = Array("<Error><Code>\(code)</Code><Message>hidden</Message></Error>".utf8)
         let error = ObjectError(
-            status: 404, body: body, from: try #require(BucketURL("http://h/b")))
+            status: 404, body: body, from: try #require(BucketURL("http://h/b")),
+            to: S3Request(method: "GET", key: "k"))
         #expect((error.kind == .missing) == (code == "NoSuchKey") && !"\(error)".contains("hidden"))
     }
 
@@ -58,10 +60,59 @@ import Testing
         #expect("\(url)" == shown && "\(url.server)" == server)
     }
 
+    @Test func onlyAJobWaitsForMinutes() {
+        func pause(_ policy: RetryPolicy, _ cause: FailedAttempt.Cause, at seconds: Int = 300)
+            -> Duration?
+        {
+            let failure = FailedAttempt(
+                error: ObjectError(.unavailable, ""), cause: cause, retryAfter: .seconds(40))
+            return policy.pause(after: failure, tries: 2, elapsed: .seconds(seconds))
+        }
+        #expect(pause(RetryPolicy(nil), .busy, at: 0) == nil)
+        let job = RetryPolicy(JobPatience { false })
+        #expect(pause(job, .busy) == .seconds(40) && pause(job, .brokenConnection) != nil)
+        #expect(pause(job, .noAnswer) == nil && pause(job, .other) == nil)
+        job.noteAnswer()
+        #expect(pause(job, .noAnswer) != nil)
+        #expect(pause(job, .busy, at: 890) == nil && pause(job, .busy) == nil)
+    }
+
+    @Test(arguments: [
+        ("7", 7), ("Thu, 01 Jan 1970 00:02:00 GMT", 20), ("-3", 0), ("soon", 0),
+        ("9223372036854775807", 86_400),
+    ])
+    func retryAfterHasSecondsOrADate(_ header: String, _ seconds: Int) {
+        #expect(FailedAttempt.pause(in: header, now: 100) == .seconds(seconds))
+    }
+
+    @Test(arguments: [
+        ("https://b.store.test", "", true), ("http://b.store.test", "", false),
+        ("https://b.store.test", "*", false),
+        ("https://b.store.test", "x, .STORE.test", false),
+        ("https://b.store.test", "store.test:443", false),
+        ("https://b.store.test", "ore.test,store.test:80", true),
+        ("https://10.1.2.3/b", "10.0.0.0/8", false),
+        ("https://10.1.2.3/b", "2.3,10.1.2.4", true), ("https://[::1]:9000/b", "::1", false),
+    ]) func noProxyExemptsHosts(_ url: String, _ exempt: String, _ isProxied: Bool) throws {
+        let choice = ProxyChoice(environment: [
+            "HTTPS_PROXY": "http://a:b%40@proxy:3128/", "no_proxy": exempt,
+        ])
+        let tunnel = try choice.tunnel(to: #require(BucketURL(url)))
+        #expect(tunnel?.authorization == (isProxied ? "Basic YTpiQA==" : nil))
+    }
+
+    @Test func anUnusableProxyIsNamedWithoutItsPassword() throws {
+        let url = try #require(BucketURL("https://h/b"))
+        let choice = ProxyChoice(environment: ["https_proxy": "socks5://a:hidden@proxy"])
+        let error = try #require(throws: ObjectError.self) { try choice.tunnel(to: url) }
+        #expect("\(error)".hasPrefix("https_proxy must") && !"\(error)".contains("hidden"))
+    }
+
     @Test func onlyTemporaryErrorsAreRetried() throws {
         let url = try #require(BucketURL("http://h/b"))
-        let retried = [400, 403, 408, 416, 429, 500, 503, 507].filter {
-            ObjectError(status: $0, body: [], from: url).kind == .unavailable
+        let retried = [400, 403, 408, 416, 429, 500, 501, 503, 507].filter {
+            ObjectError(status: $0, body: [], from: url, to: S3Request(method: "GET")).kind
+                == .unavailable
         }
         #expect(retried == [408, 429, 500, 503])
     }

@@ -3,7 +3,7 @@
 
     manual     the commands of docs/operations/tier.md under load, with tokens and TLS; a wrong key; no key is shown
     stored     the cluster in Tests/Fixtures/tier opens whole
-noted      a stored index still reports its changed object
+    noted      a stored index still reports its changed object
     changed    the store changes a byte of a small and of a large file
     chunked    verify checks chunks without downloading them, and a second upload passes a store that refuses reads
     rescue     all replicas are lost

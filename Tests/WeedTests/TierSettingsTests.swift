@@ -14,6 +14,7 @@ import Testing
         ("URL", "http://a:hidden@h/b"), ("URL", "s3://hidden"), ("URL", "http://h/b/hidden"),
         ("URL", "http://h:99999/b"),
         ("SECRET_KEY", "hidden too"), ("SESSION_TOKEN", "hidden\r\nHost: other"), ("CA", "ca.pem"),
+        ("FOLDER", "a/../hidden"), ("FOLDER", "hidden?"), ("IGNORE_EXPIRY", "hidden"),
     ]) func anErrorNamesTheSettingButNotItsValue(_ name: String, _ value: String) throws {
         let settings = try SecuritySettings(
             text: Self.complete, path: "s.toml", environment: ["WEED_TIER_\(name)": value])

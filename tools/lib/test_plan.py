@@ -166,6 +166,7 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
             "shell": "Tests/System/shell.py --only encoded,tiered",
             "tier": "Tests/System/tier.py --only manual,stored,noted,changed",
+            "tier-store": "Tests/System/tier_store.py --only downloads,resumed,unfinished,network",
             "whole-copies": "Tests/System/whole_copies.py --only restore_tiered",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -221,7 +222,7 @@ def system() -> list[Step]:
     checks["package-check"] += " && Tests/System/package-check --release trixie"
     waiting = ["access", "addresses", "backup", "clocks", "cluster-check", "containers", "conversion", "deploy", "failed_disks",
                "many_disks", "many_volumes", "masters-check", "mirror", "move-check", "package-check", "pages", "peers", "procedures", "rules", "scrub",
-               "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier",
+               "secure_commands", "secure_rollout", "security_reloads", "shell", "slow_disks", "small_disk", "stalled_disk", "tier", "tier_store",
                "mirror_remedies", "storage_remedies", "unattended", "whole_copies"]
     return [
         Step("setup", "tools/setup --system", prepares=True),

@@ -6,6 +6,8 @@
 #include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -18,10 +20,10 @@ ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset) {
     return syscall(SYS_preadv2, fd, &v, 1L, (long)offset, (long)((uint64_t)offset >> 32), RWF_NOWAIT);
 }
 
-// Without cachestat: maps the range, which touches no page, and asks mincore.
-static int is_resident(int fd, uint64_t offset, uint64_t end, uint64_t page) {
+// Maps the range, which touches no page, and asks mincore whether every page is as resident as `wanted`.
+static int has_residence(int fd, uint64_t offset, uint64_t end, uint64_t page, int wanted) {
     // of a file that the caller may not write, mincore reports every page as resident
-    if ((fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR) return 0;
+    if (wanted && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR) return 0;
     unsigned char pages[1024];
     for (uint64_t start = offset - offset % page; start < end; start += sizeof pages * page) {
         size_t length = end - start < sizeof pages * page ? end - start : sizeof pages * page;
@@ -29,10 +31,18 @@ static int is_resident(int fd, uint64_t offset, uint64_t end, uint64_t page) {
         if (map == MAP_FAILED) return 0;
         int is_whole = mincore(map, length, pages) == 0;
         munmap(map, length);
-        for (size_t i = 0; is_whole && i < (length + page - 1) / page; i++) is_whole = pages[i] & 1;
+        for (size_t i = 0; is_whole && i < (length + page - 1) / page; i++) is_whole = (pages[i] & 1) == wanted;
         if (!is_whole) return 0;
     }
     return 1;
+}
+
+int weed_evict(int fd, off_t length) {
+    // Other file systems, such as ZFS, may answer from a cache that mincore does not show.
+    struct statfs system;
+    if (fstatfs(fd, &system) != 0 || (system.f_type != EXT4_SUPER_MAGIC && system.f_type != XFS_SUPER_MAGIC)) return 0;
+    if (posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED) != 0) return 0;
+    return has_residence(fd, 0, (uint64_t)length, (uint64_t)sysconf(_SC_PAGESIZE), 0);
 }
 
 int weed_is_cached(int fd, off_t offset, off_t length) {
@@ -42,7 +52,7 @@ int weed_is_cached(int fd, off_t offset, off_t length) {
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     if (length <= 0) return 0;
     uint64_t end = range.offset + range.length;
-    if (syscall(451, fd, &range, &pages, 0) != 0) return is_resident(fd, range.offset, end, page);
+    if (syscall(451, fd, &range, &pages, 0) != 0) return has_residence(fd, range.offset, end, page, 1);
     return pages.cached == (end + page - 1) / page - range.offset / page;
 }
 

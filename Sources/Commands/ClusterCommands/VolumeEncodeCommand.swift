@@ -33,7 +33,7 @@ extension VolumeAdmin {
                 take overwrites and deletes, but no new files. Files that were deleted before cannot be \
                 undeleted. Each upload is read back once. Without ids, \
                 volumes that are neither full nor encoded are skipped. Jobs that have begun continue if the \
-                command is interrupted; run it again for the rest. Tiering is experimental.
+                command is interrupted; run it again for the rest.
                 """, DryRun.option { Coding(.tier, $0) })
 
         static let decodeCommand = Command(

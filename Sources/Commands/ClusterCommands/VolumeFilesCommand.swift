@@ -1,3 +1,4 @@
+import AdminDocuments
 import AdminClient
 import ClusterClient
 import CommandSupport
@@ -18,7 +19,7 @@ extension VolumeAdmin {
                 weed volume files -deleted -within=2h 3 | cut -f1 | xargs weed undelete
 
                 Prints one tab-separated line per file: id, size in bytes and name. The server \
-                reads the whole volume from its disk; file contents are not transferred. To save \
+                reads every file's metadata; file contents are not transferred. To save \
                 the files, use `weed export`.
 
                 The chunks of a large file are files too, and deleting one destroys that file. \
@@ -83,6 +84,11 @@ extension VolumeAdmin {
                     count += 1
                 }
                 let volumes = try await cluster.volumes(named: ids)
+                if volumes.contains(where: { $0.encoded?.isTiered == true }) {
+                    TerminalConsole.terminal.notice(
+                        "the names of tiered files come from the object store, with a small download for each"
+                    )
+                }
                 let chunks = try await findChunks(in: volumes, cluster)
                 func list(_ volume: ListedVolume) async throws(CommandFailure) {
                     guard let node = try volume.replicas(on: node).first?.node else { return }

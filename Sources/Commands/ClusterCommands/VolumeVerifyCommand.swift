@@ -20,7 +20,7 @@ extension VolumeAdmin {
                 any, or if replicas are missing or known to differ. Volumes stay online. A damaged \
                 file is read from another replica, and the masters repair it from there. Missing \
                 and damaged shards are listed in the same way, and rebuilt from the others. Of a \
-                tiered volume, the objects are listed but not downloaded.
+                tiered volume, the objects are listed, and a few bytes of one are read.
 
                 Without -node, it also lists the chunked files of these volumes that lack a chunk, \
                 or have a damaged one, in any volume.
@@ -85,7 +85,9 @@ extension VolumeAdmin {
                         closed.filter { ids.isEmpty || ids.contains($0.name.id) }.omission)
                 }
                 if volumes.contains(where: { $0.encoded?.isTiered == true }) {
-                    Terminal.error("weed: the objects of tiered volumes are only listed, not read")
+                    Terminal.error(
+                        "weed: the objects of tiered volumes are listed and sampled, not read whole"
+                    )
                 }
                 let work = volumes.flatMap { $0.findReplicas(on: node) }
                 var findings = await Verify.verifyShards(of: volumes, on: node, cluster)

@@ -6,6 +6,9 @@ import ReplicaControl
 
 /// What a server knows about one shard file.
 struct ShardCopy: Sendable {
+    /// The nanoseconds within which an encode usually verifies its shards.
+    private static let longestEncode: UInt64 = 3600 * 1_000_000_000
+
     let name: ShardName
     let directory: ShardDirectory
     /// Tells this file from an earlier or later one at the same path.
@@ -43,9 +46,18 @@ struct ShardCopy: Sendable {
         return status
     }
 
+    /// Returns whether this is the unverified shard of an encode, which is about to fetch all of it.
+    func awaitsRebase(at wallClock: UInt64) -> Bool {
+        guard nonce == identity, let start = header?.encoding.startedAt else { return false }
+        return wallClock - min(start, wallClock) < Self.longestEncode
+    }
+
     /// Begins a check that reads the disk instead of the page cache.
-    func makeCheck() throws(DiskError) -> ShardCheck {
+    ///
+    /// With `fillsCache`, what it reads stays in that cache, which spares the next reader a pass.
+    func makeCheck(fillsCache: Bool = false) throws(DiskError) -> ShardCheck {
         let file = try directory.disk.open(path, .read)
+        if fillsCache, try file.evictFromCache() { return try ShardCheck(ShardFile(file), as: id) }
         let uncached = UncachedFile(file, end: try file.length(), pacer: Pacer(nil)) { false }
         return try ShardCheck(ShardFile(uncached), as: id)
     }

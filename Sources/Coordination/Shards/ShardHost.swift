@@ -102,8 +102,15 @@ package final class ShardHost: Sendable {
             case .remove(let id, let nonce): try store.remove(id, nonce: nonce)
             case .extract(let extraction): reply.lostFiles = try extract(extraction, progress)
             case .locate(let id): _ = try locator.retainedLocations(of: id)?.refresh(environment)
-            case .findObjects(let id, let encoding, let openID):
-                try find(encoding, for: environment.volume(id, openedAs: openID))
+            case .findObjects(let id, let encoding, let openID, let seconds):
+                try find(
+                    encoding, for: environment.volume(id, openedAs: openID),
+                    JobPatience(.seconds(seconds)) { progress.isCancelled })
+            case .describeUpload(let id, let encoding, let openID):
+                guard let store = environment.objectStore else { throw ObjectError.unconfigured }
+                reply.encoding = try objectWriter.describe(
+                    environment.volume(id, openedAs: openID), openedAs: openID, as: encoding,
+                    for: store, progress)
             case .freeze(let volume, _):
                 throw StepError(.notFound, "volume \(volume.id) has no SeaweedFS shards here")
             }
@@ -124,7 +131,8 @@ package final class ShardHost: Sendable {
         case .replica(let openID) where write.encoding.kind == .objects:
             guard let store = environment.objectStore else { throw ObjectError.unconfigured }
             return try objectWriter.upload(
-                environment.volume(write.volume.id, openedAs: openID), as: write.encoding,
+                environment.volume(write.volume.id, openedAs: openID), openedAs: openID,
+                as: write.encoding,
                 to: store, progress)
         case .replica(let openID):
             return try writer.encode(
@@ -133,11 +141,12 @@ package final class ShardHost: Sendable {
         }
     }
 
-    private func find(_ encoding: Encoding, for volume: Volume) throws {
+    private func find(_ encoding: Encoding, for volume: Volume, _ patience: JobPatience) throws {
         guard volume.base == encoding, let check = ObjectCheck(of: volume) else {
-            return try base(encoding, of: volume.id).verify { isStopped }
+            return try base(encoding, of: volume.id).waiting(patience).verify(
+                isCancelled: patience.isCancelled)
         }
-        check.run()
+        check.run(patience)
         if let fault = check.fault { throw StepError(.failed, fault.description) }
     }
 
@@ -146,7 +155,7 @@ package final class ShardHost: Sendable {
         let disk = copy.directory.disk
         let path = copy.directory.path
         do {
-            var check = try copy.makeCheck()
+            var check = try copy.makeCheck(fillsCache: copy.awaitsRebase(at: environment.wallClock))
             while check.isIntact == nil {
                 let bytes = try check.advance()
                 try progress.advance(to: check.baseBytes, cost: bytes)
@@ -198,7 +207,7 @@ package final class ShardHost: Sendable {
     /// Returns the source of a base, whose holders are tracked while it is retained; never blocks.
     package func base(_ encoding: Encoding, of volume: VolumeID) -> any BaseSource {
         if encoding.kind == .objects, encoding.isComplete, let store = environment.objectStore {
-            return ObjectBase(encoding, of: volume, in: store)
+            return ObjectBase(encoding, of: volume, in: store, firstTurn: environment.random())
         }
         return Self.base(encoding, of: volume, maintenance) {
             .leader(locator.locations(of: $0), access)

@@ -152,6 +152,7 @@ extension MasterHandler {
             }
             let target = server.url(path: path, query: request.rawQuery)
             var reply = Reply(status: 308, location: target)
+            reply.allowsAnyOrigin = request.hasHeader("origin")
             if request.method == .get || request.method == .head {
                 reply.contentType = Reply.html
                 reply.body = ByteBuffer(

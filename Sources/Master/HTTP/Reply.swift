@@ -17,6 +17,8 @@ package struct Reply: Sendable {
     var allow: String?
     /// Signals to a master that forwarded the request that this master is not the leader.
     var isNotLeading = false
+    /// Whether the scripts of other origins may read the response, or follow its redirect.
+    var allowsAnyOrigin = false
     /// The bearer token for the `Authorization` header.
     var token: String?
     /// The reason for denying access, which is sent in a header because the body is empty.
@@ -92,6 +94,7 @@ package struct Reply: Sendable {
             headers.add(lines: Reply.uncachedLines)
             if let retryAfter { headers.add("Retry-After", retryAfter) }
             if let location { headers.add("Location", location) }
+            if allowsAnyOrigin { headers.add("Access-Control-Allow-Origin", "*") }
             if let allow { headers.add("Allow", allow) }
             if let token { headers.add("Authorization", "Bearer \(token)") }
             if let refusal { headers.add(AccessControl.refusalHeader, refusal) }

@@ -43,7 +43,8 @@ extension RemoteVolumeServer: VolumeServerPeer {
     }
 
     func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
-        await ReplicaReader(address: address, channels: channels).stat(key, in: volume)
+        await ReplicaReader(address: address, channels: channels).stat(
+            key, in: volume, verifiesTiered: true)
     }
 
     /// Counts the files and deletes that this server's replica has and another replica lacks.

@@ -110,9 +110,11 @@ struct CompactionCopier {
 
     /// Copies the newest record of a live needle, unless it has certainly expired.
     ///
-    /// `loaded` is the whole record, if the caller has read it.
+    /// `loaded` is the whole record, if the caller has read it. A caller that passes the record's
+    /// metadata as `described` must verify the copy itself.
     mutating func copyLive(
-        _ key: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil, now: UInt64
+        _ key: NeedleKey, _ entry: IndexEntry, loaded: ByteBuffer? = nil,
+        described: StoredNeedle? = nil, now: UInt64
     ) throws(NeedleError) {
         let length = source.length(size: entry.size)
         var bytes = loaded
@@ -123,7 +125,8 @@ struct CompactionCopier {
         var lifetime: Lifetime?
         var isDamaged = false
         do throws(NeedleError) {
-            let needle = try source.read(key, entry, loaded: bytes)
+            let needle =
+                if let described { described } else { try source.read(key, entry, loaded: bytes) }
             // Verify the append time, by the record's metadata CRC or by the index. A
             // corrupt time could expire the needle, or push later append times into the future.
             guard needle.hasMetaCRC || matchesIndex(needle, entry) else {
@@ -146,13 +149,15 @@ struct CompactionCopier {
         pacer.pay(Int(length), unless: isOver)
         endsDamaged = isDamaged
         if isDamaged {
+            var entry = entry
+            entry.summary = entry.summary ?? summaries(key)
             guard let frame = try source.verifiedFrame(of: key, entry) else {
                 try flush()
                 let record = try target.appendEnvelope(
                     for: key, entry, in: source, at: end, time: now * 1_000_000_000)
                 end = record.end
                 flushedEnd = record.end
-                return try builder.apply(record, summary: entry.summary ?? summaries(key))
+                return try builder.apply(record, summary: entry.summary)
             }
             time = frame.appendedAt
         }

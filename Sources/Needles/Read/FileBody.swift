@@ -9,10 +9,14 @@ import Platform
 public struct FileBody: Sendable {
     /// The number of bytes by which a file's content type is recognized.
     package static let frontBytes = 512
+    /// The number of bytes at the end of a gzip stream that state its unpacked size.
+    static let backBytes = 4
 
     /// `nil` after a read of ``ReadExtent/metadata``, which leaves only the unverified `front`.
     private let body: VerifiedBody?
     private var front: ByteBuffer?
+    /// The last, unverified bytes of a tiered file whose content was not read.
+    var back: ByteBuffer?
     /// Where the body begins in the file.
     public let offset: UInt64
     /// The length of the body in bytes.

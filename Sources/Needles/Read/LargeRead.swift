@@ -10,6 +10,8 @@ package enum ReadExtent: Sendable {
     case parts
     /// No data is read if that can be avoided; see ``StoredNeedle/hasContent``.
     case metadata
+    /// Only the metadata of a tiered file is read, because downloads cost money, and all of any other.
+    case wholeUnlessTiered
 }
 
 /// One read of a needle whose data stays in its file.

@@ -45,10 +45,14 @@ extension Volume {
     /// Returns `nil` if the key is unknown, the file has expired, or `cookie` does not match.
     /// Throws if the record is damaged. Blocks.
     package func lastVersion(
-        _ key: NeedleKey, cookie: UInt32
+        _ key: NeedleKey, cookie: UInt32, extent: ReadExtent = .whole
     ) throws(NeedleError) -> (needle: StoredNeedle, isDeleted: Bool)? {
-        if let live = try read(key, cookie: cookie) { return (live, false) }
-        return try read(key, cookie: cookie, includeDeleted: true).map { ($0, true) }
+        if let live = try read(key, cookie: cookie, streamsBase: false, extent: extent) {
+            return (live, false)
+        }
+        return try read(
+            key, cookie: cookie, includeDeleted: true, streamsBase: false, extent: extent
+        ).map { ($0, true) }
     }
 
     /// Returns the content for writing a needle again; a large body is copied to a temporary file.
@@ -85,6 +89,9 @@ extension DataFile {
     func outline(
         _ key: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> (needle: StoredNeedle, size: UInt64)? {
+        if let needle = try ObjectTail(key, entry, in: self)?.read() {
+            return (needle, needle.length)
+        }
         guard entry.size > Record.emptyFileSize else {
             guard case .intact(let needle) = try verify(key, entry) else { return nil }
             return (needle, needle.length)

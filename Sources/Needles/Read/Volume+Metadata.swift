@@ -10,6 +10,16 @@ extension Volume {
             || data.thin?.base.watch?.hasChanged(key) == true
     }
 
+    /// Returns a tiered file without its content, or `nil` if only a whole read can tell the truth; blocks.
+    func describeObject(
+        _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, withFront: Bool = false
+    ) throws(NeedleError) -> StoredNeedle? {
+        guard let tail = ObjectTail(key, entry, in: data), !isSuspect(key, in: data) else {
+            return nil
+        }
+        return try tail.read(withFront: withFront)
+    }
+
     /// Reads a large needle without its data; blocks.
     ///
     /// Returns `nil` if only a whole read can tell the truth. That is so for a damaged record, and
@@ -17,6 +27,9 @@ extension Volume {
     func readMetadata(_ key: NeedleKey, _ entry: IndexEntry, in data: DataFile) throws(NeedleError)
         -> StoredNeedle?
     {
+        if data.isInObjects(entry) {
+            return try describeObject(key, entry, in: data, withFront: true)
+        }
         guard entry.size > UInt32(Volume.largeBodyBytes), data.version > 1,
             !isSuspect(key, in: data)
         else { return nil }
@@ -54,6 +67,14 @@ extension StoredNeedle {
     /// Whether the body can be read; after ``ReadExtent/metadata`` it may have only its first bytes.
     package var hasContent: Bool {
         if case .file(let file) = body { file.hasContent } else { true }
+    }
+
+    /// The size that a listing shows for a file without ``hasContent``, which for gzip is the unpacked one.
+    package var listedSize: UInt64 {
+        guard isCompressed, case .file(let file) = body,
+            let size = file.back?.getInteger(at: 0, as: UInt32.self)
+        else { return length }
+        return UInt64(size.byteSwapped)
     }
 
     var wasReadWhole: Bool { if case .file(let file) = body { file.wasReadWhole } else { true } }

@@ -46,6 +46,18 @@ extension Volume {
         return try data.read(key, IndexEntry(offset: offset, size: size), for: self)
     }
 
+    /// Like ``needle(_:at:size:)``, but with ``ReadExtent/wholeUnlessTiered``.
+    package func metadata(of key: NeedleKey, at offset: UInt64, size: UInt32) throws(NeedleError)
+        -> StoredNeedle
+    {
+        let data = state.withLock { $0.generation.data }
+        let entry = IndexEntry(offset: offset, size: min(size, UInt32(Int32.max)))
+        if let described = try describeObject(key, entry, in: data), described.recordSize == size {
+            return described
+        }
+        return try needle(key, at: offset, size: size)
+    }
+
     /// Returns the stored bytes of the record at `offset`, including padding.
     ///
     /// Blocks on the disk. Throws ``NeedleError/damaged(_:offset:expected:found:)`` when no record

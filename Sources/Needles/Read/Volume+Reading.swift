@@ -71,6 +71,10 @@ extension Volume {
             let needle: StoredNeedle
             if extent == .metadata, let described = try readMetadata(key, entry, in: data) {
                 needle = described
+            } else if extent == .wholeUnlessTiered,
+                let described = try describeObject(key, entry, in: data)
+            {
+                needle = described
             } else {
                 needle = try data.read(
                     key, entry, streamsBase: streamsBase,
@@ -96,7 +100,8 @@ extension Volume {
     private func sufficient(_ extent: ReadExtent, for key: NeedleKey, in data: DataFile)
         -> ReadExtent
     {
-        extent == .whole || isSuspect(key, in: data) ? .whole : extent
+        extent == .whole || extent == .wholeUnlessTiered || isSuspect(key, in: data)
+            ? .whole : extent
     }
 
     /// Returns whether a compaction or rebase has replaced a data file.

@@ -14,6 +14,8 @@ public struct LiveNeedles: Sendable {
     private let generation: Volume.Generation
     private let acceptsOutdated: Bool
     private let omitsContent: Bool
+    /// The files in the object store, if they are listed without their content, and so before the others.
+    private var objects: ObjectListing?
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
     /// The first damaged ranges, in file order.
@@ -31,7 +33,10 @@ public struct LiveNeedles: Sendable {
         self.acceptsOutdated = acceptsOutdated
         let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
-        cursor = RecordCursor(generation.data, to: end, of: volume)
+        let data = generation.data
+        objects = omitsContent ? ObjectListing(volume, data) : nil
+        let start = objects == nil ? data.superBlock.firstRecord : data.firstLocalRecord
+        cursor = RecordCursor(data, from: start, to: end, of: volume)
         if omitsContent { cursor.limitReadAhead() }
     }
 
@@ -41,6 +46,10 @@ public struct LiveNeedles: Sendable {
     /// may hold a current file, so that the caller learns that files are missing. Files that may be
     /// outdated are left out, and reported in the same way.
     public mutating func next() throws(NeedleError) -> [StoredNeedle] {
+        while let page = try objects?.next() {
+            let needles = page.filter { acceptsOutdated || !volume.mayBeOutdated($0.id) }
+            if !needles.isEmpty { return needles }
+        }
         var needles: [StoredNeedle] = []
         var start = cursor.position
         while needles.count < LiveNeedles.needlesAtOnce {
@@ -65,6 +74,7 @@ public struct LiveNeedles: Sendable {
 
     /// Throws unless all damage is in records that have since been repaired, replaced or deleted.
     private func requireNoMissingFile() throws(NeedleError) {
+        if let error = objects?.damage { throw error }
         guard let first = damage.first else { return }
         guard damage.count < LiveNeedles.rememberedDamage, volume.lostBytes == 0,
             !volume.isIncomplete
@@ -93,13 +103,17 @@ public struct LiveNeedles: Sendable {
         return needle?.isCompressed == false ? needle : nil
     }
 
+    static func compacted(_ id: VolumeID) -> NeedleError {
+        .invalid("volume \(id) was compacted while its files were read: try again")
+    }
+
     /// Returns a key's entry if the record at `offset` is its current version.
     private mutating func liveEntry(of key: NeedleKey, at offset: UInt64) throws(NeedleError)
         -> IndexEntry?
     {
         guard let (current, entry) = try lookup.locate(key, in: volume) else { return nil }
         guard current.data === generation.data else {
-            throw .invalid("volume \(volume.id) was compacted while its files were read: try again")
+            throw Self.compacted(volume.id)
         }
         guard entry.offset == offset, !entry.isDeleted,
             acceptsOutdated || !volume.mayBeOutdated(key)

@@ -81,6 +81,13 @@ final class BaseReader: Sendable {
         BaseReader(like: self, source: origin?.checkingParity())
     }
 
+    /// Returns another reader of the same base; see ``BaseSource/waiting(_:)``.
+    func waiting(_ patience: JobPatience) -> BaseReader {
+        BaseReader(like: self, source: origin?.waiting(patience))
+    }
+
+    var warning: String? { origin?.warning }
+
     /// Returns whether a header begins in a page that was beyond repair, so that its key is lost.
     static func isFiller(_ header: RecordHeader) -> Bool {
         let word = UInt32(filler) * 0x0101_0101
@@ -94,9 +101,9 @@ final class BaseReader: Sendable {
     func verify(isCancelled: () -> Bool) throws(NeedleError) {
         do throws(BaseError) {
             try source().verify(isCancelled: isCancelled)
-            watch?.noteListing(nil)
+            watch?.noteCheck(nil)
         } catch {
-            watch?.noteListing(error)
+            watch?.noteCheck(error)
             throw NeedleError(failure(error))
         }
     }

@@ -14,7 +14,10 @@ final class BaseRecord: Sendable {
 
     fileprivate init(_ key: NeedleKey, _ entry: IndexEntry, in data: DataFile) throws(NeedleError) {
         self.data = data
-        needle = try data.read(key, entry)
+        needle =
+            if let described = try ObjectTail(key, entry, in: data)?.read() { described } else {
+                try data.read(key, entry)
+            }
         row = BaseRow(needle, entry, data.summary(of: needle))
         self.entry = entry
     }

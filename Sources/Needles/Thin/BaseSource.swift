@@ -8,7 +8,7 @@ package protocol BaseSource: Sendable {
     /// Fills `buffer` with the bytes at `offset`, which only shards verify; the range lies within the base.
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError)
 
-    /// Checks that the redundancy of the whole base agrees with its content, or that its objects exist.
+    /// Checks that the redundancy of the whole base agrees with its content, or that its objects can be read.
     func verify(isCancelled: () -> Bool) throws(BaseError)
 
     /// Returns a source whose reads, if they are in order, leave little to its later `verify`.
@@ -16,11 +16,19 @@ package protocol BaseSource: Sendable {
 
     /// Returns whether no page of a range can be read, if that is known without trying each.
     func lacksAll(of range: Range<UInt64>) -> Bool
+
+    /// Returns a source for one job, which waits for a busy object store.
+    func waiting(_ patience: JobPatience) -> any BaseSource
+
+    /// What endangers the base although it can be read; never blocks.
+    var warning: String? { get }
 }
 
 extension BaseSource {
     package func checkingParity() -> any BaseSource { self }
     package func lacksAll(of range: Range<UInt64>) -> Bool { false }
+    package func waiting(_ patience: JobPatience) -> any BaseSource { self }
+    package var warning: String? { nil }
 }
 
 /// Why a ``BaseSource`` did not supply a range.

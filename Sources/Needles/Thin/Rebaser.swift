@@ -77,7 +77,9 @@ final class Rebaser {
         (source, end) = volume.state.withLock { ($0.generation, $0.end) }
         view =
             data.thin.map {
-                DataFile($0.table.header, local: $0.local, base: $0.base.strict(readsAhead: false))
+                DataFile(
+                    $0.table.header, local: $0.local,
+                    base: $0.base.waiting(request.patience(for: volume)).strict(readsAhead: false))
             } ?? data
     }
 
@@ -98,11 +100,12 @@ final class Rebaser {
         }
         let base = BaseReader(
             encoding, of: volume.id, source: environment.bases?(paths.name, encoding))
+        let patient = base.waiting(request.patience(for: volume))
         if let table = request.table?.table, table.header.encoding == encoding {
-            if base.watch != nil { try base.verify(isCancelled: request.isCancelled) }
+            if base.watch != nil { try patient.verify(isCancelled: request.isCancelled) }
             return (table, base)
         }
-        let checked = base.checkingParity
+        let checked = patient.checkingParity
         let meter = volume.meters.rewrite
         meter.begin(total: encoding.baseSize, weight: Weight.scan)
         let table = try TableScan.run(checked, superBlock, paths: paths, on: environment.disk) {
@@ -260,7 +263,10 @@ final class Rebaser {
     ) throws(NeedleError) {
         let place = progress.copier.end
         do throws(NeedleError) {
-            try progress.copier.copyLive(key, entry, loaded: bytes, now: now)
+            // A forced decode has to know that all of a record is there before it writes any of it.
+            let isCheckedLater = bytes == nil && !request.acceptsLoss
+            let described = isCheckedLater ? try ObjectTail(key, entry, in: view)?.read() : nil
+            try progress.copier.copyLive(key, entry, loaded: bytes, described: described, now: now)
         } catch {
             guard error.isBaseUnreachable else { throw error }
             let row = view.baseRow(key, entry)
@@ -270,7 +276,7 @@ final class Rebaser {
             guard request.acceptsLoss, view.thin?.base.isInOutage == false else { throw error }
             return try progress.copier.giveUp(key, entry, cookie: row?.header.cookie)
         }
-        // A large record is verified by one download and copied by another, which may differ.
+        // A large record is not verified while it is copied, so its copy is.
         guard bytes == nil, view.isInObjects(entry), progress.copier.end > place,
             let base = view.thin?.base
         else { return }

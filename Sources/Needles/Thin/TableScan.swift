@@ -199,6 +199,8 @@ extension ThinFile {
             return false
         } catch {
             try pace(0)
+            // Nothing cancels this wait, so it is short.
+            let base = base.waiting(JobPatience(.seconds(60)) { false })
             for rules in TableScan.Rules.allCases {
                 let fresh = try TableScan.run(
                     base, table.header.superBlock, paths: paths, on: target, rules: rules,

@@ -30,6 +30,10 @@ package struct RebaseRequest: Sendable {
         return volume.versionRefusal
     }
 
+    func patience(for volume: Volume) -> JobPatience {
+        JobPatience { [isCancelled] in volume.committer.isClosed || isCancelled() }
+    }
+
     func checkCancellation(of volume: Volume) throws(NeedleError) {
         if volume.committer.isClosed { throw .closed(volume.id) }
         if isCancelled() { throw .invalid("volume \(volume.id): the rebase was stopped") }

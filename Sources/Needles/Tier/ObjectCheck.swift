@@ -23,25 +23,29 @@ package struct ObjectCheck: Sendable {
     /// The fault that is known so far, if any; never blocks.
     package var fault: ObjectFault? { watch.fault }
 
-    /// Reports any new fault to the next heartbeat, and returns whether the caller must ``run()``
+    /// What endangers the objects although they can be read; never blocks.
+    package var warning: String? { base.warning }
+
+    /// Reports any new fault to the next heartbeat, and returns whether the caller must ``run(_:)``
     /// the check.
     ///
-    /// Call it once a second; it never blocks. One volume of a server is the probe, which is
-    /// checked more often, so that a revoked key is noticed without reads. Every volume is checked
-    /// when `bucket` changes.
-    package func tick(now: Duration, bucket: String? = nil, isProbe: Bool = false) -> Bool {
+    /// Call it once a second; it never blocks.
+    package func tick(_ tick: CheckSchedule.Tick) -> Bool {
         announce()
-        return watch.beginCheck(now: now, bucket: bucket, isProbe: isProbe)
+        let usual = CheckSchedule.interval(
+            objects: base.encoding.partCount, replicas: volume.replication.copies)
+        return watch.beginCheck(tick, hasWarning: warning != nil, usual: usual)
     }
 
-    /// Lists the objects and repeats the reads that have failed; blocks.
-    package func run() {
+    /// Checks the objects, for a job if it has `patience`, and repeats the reads that have failed; blocks.
+    package func run(_ patience: JobPatience? = nil) {
+        let base = patience.map(base.waiting) ?? base
         defer {
             watch.endCheck()
             announce()
         }
-        guard (try? base.verify { false }) != nil else { return }
-        // A store may list an object that it cannot deliver, so the failed read is repeated.
+        guard (try? base.verify { patience?.isCancelled() == true }) != nil else { return }
+        // The check may have read another object than the one that has failed.
         if let offset = watch.failedOffset, (try? base.download(offset..<offset + 1)) == nil {
             return
         }

@@ -1,33 +1,24 @@
 import Model
 import Locks
 
-/// What reads and listings have shown about one replica's objects, and when to check them again.
+/// What reads and checks have shown about one replica's objects.
 ///
 /// A file is called changed if the store has returned wrong bytes for it. Such files are kept here
 /// and not in the ``DamageList``: the next answer may be right, and a repair or a reconciliation
 /// must not give up the file meanwhile.
 final class ObjectWatch: Sendable {
-    /// The time between two checks without a fault, and after a failed listing or read.
-    private static let usualInterval = Duration.seconds(86_400),
-        retryInterval = Duration.seconds(10)
-    /// The time between two checks of the volume that serves as its server's probe.
-    private static let probeInterval = Duration.seconds(300)
     /// The most changed files that are remembered.
     private static let changedLimit = 64
 
     private struct State {
-        /// The fault that the last listing of the objects has shown.
-        var listing: ObjectFault? = .unchecked
+        /// The fault that the last check has found.
+        var checked: ObjectFault? = .unchecked
         /// The last read that failed, until a read at the same offset succeeds.
         var failedRead: (offset: UInt64, fault: ObjectFault)?
         var changed: Set<NeedleKey> = []
         /// The fault that ``takeNews()`` has last returned.
         var announced: ObjectFault? = .unchecked
-        var checkedAt: Duration?
-        var checkedBucket: String?
-        var isChecking = false
-        /// The pause between two downloads of a changed file grows, because they cost money.
-        var pause = ObjectWatch.retryInterval
+        var schedule = CheckSchedule()
     }
 
     private let folder: ObjectFolder
@@ -44,7 +35,7 @@ final class ObjectWatch: Sendable {
     /// Returns the worst fault: a loss, else an unreachable store, else a pending check.
     private func fault(in state: State) -> ObjectFault? {
         let all = [
-            state.listing, state.failedRead?.fault,
+            state.checked, state.failedRead?.fault,
             state.changed.min().map { .lost(change(of: $0)) },
         ].compactMap(\.self)
         return all.first(where: \.isLoss) ?? all.first { $0 != .unchecked } ?? all.first
@@ -55,9 +46,9 @@ final class ObjectWatch: Sendable {
         "an object in \(folder.prefix) has changed, in needle \(hex(key))"
     }
 
-    /// Records the result of a listing; `nil` is a success.
-    func noteListing(_ error: BaseError?) {
-        state.withLock { $0.listing = error.map(ObjectFault.init) }
+    /// Records the result of a check; `nil` is a success.
+    func noteCheck(_ error: BaseError?) {
+        state.withLock { $0.checked = error.map(ObjectFault.init) }
     }
 
     /// Records the result of a read; `nil` is a success.
@@ -73,7 +64,7 @@ final class ObjectWatch: Sendable {
     func note(_ key: NeedleKey, isIntact: Bool) {
         state.withLock { state in
             if isIntact {
-                if state.changed.remove(key) != nil { state.pause = Self.retryInterval }
+                state.changed.remove(key)
             } else if state.changed.count < Self.changedLimit {
                 state.changed.insert(key)
             }
@@ -92,30 +83,17 @@ final class ObjectWatch: Sendable {
     /// Returns whether a check is due.
     ///
     /// If so, the caller must run it and call ``endCheck()``; no other check begins until then.
-    func beginCheck(now: Duration, bucket: String?, isProbe: Bool) -> Bool {
-        let usual = isProbe ? Self.probeInterval : Self.usualInterval
-        return state.withLock { state in
-            let isFailing = state.listing != nil || state.failedRead != nil
-            let interval =
-                isFailing
-                ? Self.retryInterval : state.changed.isEmpty ? usual : state.pause
-            if state.checkedBucket != bucket {
-                state.checkedAt = nil
-                state.checkedBucket = bucket
-            }
-            guard !state.isChecking, state.checkedAt.map({ now - $0 >= interval }) ?? true else {
-                return false
-            }
-            if !isFailing, !state.changed.isEmpty {
-                state.pause = min(Self.usualInterval, state.pause * 2)
-            }
-            state.checkedAt = now
-            state.isChecking = true
-            return true
+    func beginCheck(_ tick: CheckSchedule.Tick, hasWarning: Bool, usual: Duration) -> Bool {
+        state.withLock { state in
+            var condition = CheckSchedule.Condition.sound
+            if hasWarning { condition = .warned }
+            if !state.changed.isEmpty { condition = .changed }
+            if state.checked != nil || state.failedRead != nil { condition = .failing }
+            return state.schedule.begin(tick, condition, usual: usual)
         }
     }
 
-    func endCheck() { state.withLock { $0.isChecking = false } }
+    func endCheck() { state.withLock { $0.schedule.end() } }
 }
 
 extension ObjectFault {

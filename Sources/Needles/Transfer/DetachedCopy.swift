@@ -88,6 +88,17 @@ package final class DetachedCopy: Sendable {
         }
     }
 
+    /// Takes the first bytes from an earlier copy instead of the source.
+    package func write(first length: UInt64, of path: String) throws(NeedleError) {
+        let earlier = DataSnapshot(
+            try disk { () throws(DiskError) in try target.open(path, .read) }, length: length)
+        for offset in stride(from: 0, to: length, by: DataFile.verifyPiece) {
+            try write(
+                earlier.read(at: offset, count: min(DataFile.verifyPiece, Int(length - offset))),
+                at: offset)
+        }
+    }
+
     /// Writes a piece of the source's `.idx`.
     package func writeIndex(_ bytes: [UInt8], at offset: UInt64) throws(NeedleError) {
         try disk { () throws(DiskError) in try unsafe rows.write(bytes.span.bytes, at: offset) }
@@ -238,6 +249,25 @@ package final class DetachedCopy: Sendable {
 }
 
 extension DetachedCopy {
+    /// Returns the keys whose last record within a range of a data file is no delete; throws at damage.
+    package static func storedKeys(
+        in range: Range<UInt64>, of path: String, volume: VolumeID, on target: any Disk
+    ) throws(NeedleError) -> Set<NeedleKey> {
+        let file = try disk { () throws(DiskError) in try target.open(path, .read) }
+        var cursor = RecordCursor(
+            try DataFile(volume: volume, opening: file), from: range.lowerBound,
+            to: range.upperBound)
+        var keys: Set<NeedleKey> = []
+        while let step = try cursor.next() {
+            switch step {
+            case .damage(let found): throw found.error(in: volume)
+            case .record(let record) where record.isDelete: keys.remove(record.header.id)
+            case .record(let record): keys.insert(record.header.id)
+            }
+        }
+        return keys
+    }
+
     /// Prepares `directory` for a received volume, and returns the path at which its data file
     /// belongs.
     ///

@@ -89,8 +89,8 @@ final class ClientPool {
                 closed(address)
             }
         }
-        loop.connect(host: place.host, port: place.port, within: limits.connect, tls: tls) {
-            [self] result in
+        let host = (limits.tunnel?.proxy ?? place).host
+        dial(place) { [self] result in
             switch result {
             case .success(let connection) where call.isOver || isShutDown:
                 call.fail(.cancelled(call.address))
@@ -103,12 +103,22 @@ final class ClientPool {
             case .success(let connection):
                 start(
                     call,
-                    on: ClientConnection(connection, pool: self, address: address, host: place.host)
+                    on: ClientConnection(connection, pool: self, address: address, host: host)
                 )
             case .failure(let error):
-                call.fail(.connect(address, reason: reason(of: error)))
+                call.fail(.connect(address, reason: error.reason))
                 closed(address)
             }
+        }
+    }
+
+    private func dial(_ place: HostPort, _ then: @escaping Tunnel.Completion) {
+        if let tunnel = limits.tunnel {
+            return tunnel.connect(to: place, on: loop, within: limits.connect, tls: tls, then)
+        }
+        loop.connect(host: place.host, port: place.port, within: limits.connect, tls: tls) {
+            [self] in
+            then($0.mapError { Tunnel.Failure(reason: reason(of: $0)) })
         }
     }
 

@@ -27,6 +27,9 @@ public final class HTTPClient: Sendable {
         /// The maximum size of a response body that is collected in memory.
         public var collected: UInt64 = 1 << 20
 
+        /// The proxy that all connections must go through.
+        package var tunnel: Tunnel?
+
         /// Creates the default limits.
         public init() {}
     }

@@ -33,6 +33,7 @@ package final class ProxyRequest {
     package static let localHeaders: Set<String> = [
         "connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade", "host", "content-length", "expect", "date", "server", "x-forwarded-for",
+        "forwarded",
         "\(IdentityHeader.expected)",
         "\(IdentityHeader.accepted)", "\(IdentityHeader.refused)",
     ]

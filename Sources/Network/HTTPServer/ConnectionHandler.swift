@@ -273,9 +273,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     func identifyClient(of request: HTTPRequest?) {
         let proxy = TrustedProxies.Client(
             address: connection.remoteAddress, ip: connection.remoteIP)
-        forwarded = request?.list("x-forwarded-for").map {
-            shared.proxies.client(in: $0, from: proxy)
-        }
+        forwarded = shared.proxies.client(
+            forwardedFor: request?.list("x-forwarded-for"), forwarded: request?.list("forwarded"),
+            from: proxy)
         address = forwarded?.address
         if shared.recorder != nil { loggedClient = AccessRecorder.client(remoteAddress) }
     }

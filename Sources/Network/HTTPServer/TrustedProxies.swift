@@ -1,6 +1,6 @@
 public import Sockets
 
-/// The reverse proxies whose `X-Forwarded-For` header says who a request's client is.
+/// The reverse proxies whose `X-Forwarded-For` or `Forwarded` header says who a request's client is.
 public struct TrustedProxies: Sendable {
     /// The client of a proxied request.
     ///
@@ -16,6 +16,34 @@ public struct TrustedProxies: Sendable {
     public init(_ networks: [IPNetwork] = []) { self.networks = NetworkList(networks) }
 
     func contains(_ address: IPAddress?) -> Bool { networks.admits(address) == true }
+
+    /// Returns the client that the two headers name, or `nil` if they name none.
+    ///
+    /// A proxy that sets one header passes on the other as the client wrote it, so they must agree.
+    func client(forwardedFor: String?, forwarded: String?, from proxy: Client) -> Client? {
+        let usual = forwardedFor.map { client(in: $0, from: proxy) }
+        guard let list = forwarded.flatMap(Self.addresses) else { return usual }
+        let standard = client(in: list, from: proxy)
+        guard let usual else { return standard }
+        return standard.ip == usual.ip || contains(standard.ip) ? usual : Client()
+    }
+
+    /// Returns the `for` parameters of a `Forwarded` header in the form of `X-Forwarded-For`.
+    private static func addresses(in header: String) -> String? {
+        // An escaped quote would hide where a value ends.
+        guard !header.contains("\\") else { return "unknown" }
+        // The header is split from its end, so that a client's open quote cannot swallow what follows.
+        var isQuoted = false
+        let pairs = header.reversed().split { character in
+            if character == "\"" { isQuoted.toggle() }
+            return !isQuoted && (character == "," || character == ";")
+        }
+        let addresses = pairs.reversed().map {
+            String($0.reversed()).lowercased().filter { $0 != "\"" && !$0.isWhitespace }
+        }
+        .filter { $0.hasPrefix("for=") }.map { $0.dropFirst("for=".count) }
+        return addresses.isEmpty ? nil : addresses.joined(separator: ",")
+    }
 
     /// Returns the client that an `X-Forwarded-For` header names: its last entry that is not a
     /// trusted proxy.

@@ -34,12 +34,14 @@ final class BlockingCall: ResponseReceiver, Sendable {
     ///
     /// Throws after `timeout` without progress, or once `isCancelled` returns `true`.
     func run(
-        head: ByteBuffer, body: [UInt8], timeout: Duration, with client: HTTPClient, on loop: Loop,
+        head: ByteBuffer, body: [UInt8], after bodyDelay: Duration, timeout: Duration,
+        with client: HTTPClient, on loop: Loop,
         isCancelled: () -> Bool
     ) throws(ClientError) -> Response {
         loop.execute { [self] in
             var request = ClientRequest(
-                address: address, head: head, body: body.isEmpty ? .none : .source(Pieces(body)))
+                address: address, head: head,
+                body: body.isEmpty ? .none : .source(Pieces(body, after: bodyDelay, on: loop)))
             request.timeout = timeout
             let opened = OnLoop(client.open(request, on: loop, receiver: self), on: loop)
             call.withLock { $0 = opened }
@@ -85,10 +87,20 @@ final class BlockingCall: ResponseReceiver, Sendable {
     /// time out.
     private final class Pieces: BodySource {
         private var rest: ArraySlice<UInt8>
+        private var delay: Duration
+        private let loop: Loop
 
-        init(_ bytes: [UInt8]) { rest = bytes[...] }
+        init(_ bytes: [UInt8], after delay: Duration, on loop: Loop) {
+            rest = bytes[...]
+            self.delay = delay
+            self.loop = loop
+        }
 
         func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
+            guard delay == .zero else {
+                _ = loop.after(exchange(&delay, with: .zero)) { self.next(then) }
+                return
+            }
             let piece = rest.prefix(256 << 10)
             rest = rest.dropFirst(piece.count)
             var buffer = ByteBuffer(capacity: piece.count)

@@ -1,3 +1,4 @@
+import HTTPServer
 import Digests
 import HTTPClient
 package import Model
@@ -9,10 +10,17 @@ package struct S3Settings: Sendable {
     let signer: Signer
     let storageClass: String?
     let tls: TLSContext?
+    /// An unusable proxy fails the requests, so that another program's variable cannot keep a server from starting.
+    let tunnel: Result<Tunnel?, ObjectError>
+    /// What precedes every key: nothing, or a path that ends in a slash.
+    package var folder = ""
+    /// Whether the store announces an expiry for objects that no rule deletes.
+    package var ignoresExpiry = false
 
     /// Creates settings that trust `authorities`, or else those of the system.
     package init(
-        url: BucketURL, signer: Signer, storageClass: String? = nil, authorities: PEMFile? = nil
+        url: BucketURL, signer: Signer, storageClass: String? = nil, authorities: PEMFile? = nil,
+        environment: [String: String] = [:]
     ) throws(TLSError) {
         self.url = url
         self.signer = signer
@@ -21,6 +29,11 @@ package struct S3Settings: Sendable {
             side: .client, identity: nil, trust: authorities.map { .authorities($0) } ?? .system)
         options.verifiesHost = true
         options.plaintextRemedy = "check tier.url"
+        options.trustRemedy =
+            authorities == nil ? "check tier.url, or set tier.ca" : "check tier.url and tier.ca"
+        tunnel = Result { () throws(ObjectError) in
+            try ProxyChoice(environment: environment).tunnel(to: url)
+        }
         tls = url.isSecure ? try TLSContext(options) : nil
     }
 }
@@ -33,45 +46,75 @@ package struct S3Client: ObjectStore {
     /// keys.
     private static let pageBytes = 8 << 20
 
-    private let transport = S3Transport()
+    private let transport: S3Transport
+    private let policy: RetryPolicy
 
-    package init(_ settings: S3Settings? = nil) { apply(settings) }
+    package init(_ settings: S3Settings? = nil) {
+        transport = S3Transport()
+        policy = RetryPolicy(nil)
+        apply(settings)
+    }
 
-    package var location: String? { transport.settings.map { "\($0.url)" } }
+    /// Creates a client for one job, which shares the settings and connections of another.
+    package init(like other: S3Client, _ patience: JobPatience) {
+        transport = other.transport
+        policy = RetryPolicy(patience)
+    }
+
+    package var location: String? { transport.settings.map { "\($0.url)/\($0.folder)" } }
+    package var folder: String { transport.settings?.folder ?? "" }
+    package var settingsVersion: Int { transport.settingsVersion }
     package var traffic: ObjectTraffic { transport.traffic }
 
     package func apply(_ settings: S3Settings?) { transport.apply(settings) }
 
     package func close() { transport.close() }
 
-    package func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError) {
+    package func waiting(_ patience: JobPatience) -> any ObjectStore {
+        S3Client(like: self, patience)
+    }
+
+    package func put(_ key: String, _ bytes: [UInt8]) throws(ObjectError) -> ObjectFacts {
         var request = S3Request(method: "PUT", key: key, body: bytes)
         request.headers = [
             "content-md5": Base64.encode(HashFunction.md5.digest(bytes)),
             "content-type": "application/octet-stream",
         ]
         request.headers["x-amz-storage-class"] = transport.settings?.storageClass
-        try transport.send(request, .long, isCancelled: isCancelled) {
-            response, url throws(ObjectError) in
-            guard response.head.header("x-amz-expiration") != nil else { return }
-            throw ObjectError(
-                .refused, "a life-cycle rule of \(url) would delete the objects: remove that rule")
+        return try transport.send(request, policy) {
+            ObjectFacts(expiry: Self.expiry(in: $0.head, $1))
         }
     }
 
+    /// Describes an announced expiry; of the store's text, only a valid date is repeated.
+    private static func expiry(in head: ResponseHead, _ settings: S3Settings) -> String? {
+        guard !settings.ignoresExpiry, let header = head.header("x-amz-expiration") else {
+            return nil
+        }
+        let date = header.split(separator: "\"" as Character).first {
+            HTTPDate.parse(String($0)) != nil
+        }
+        return "a lifecycle rule of \(settings.url) is going to delete the objects"
+            + (date.map { " on \($0)" } ?? "")
+            + ": remove that rule, or set tier.ignore_expiry if it expires only noncurrent versions"
+    }
+
     package func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
-        throws(ObjectError)
+        throws(ObjectError) -> ObjectFacts
     {
         let count = buffer.count
         let end = offset + UInt64(buffer.count)
         let request = S3Request(
             method: "GET", key: key, headers: ["range": "bytes=\(offset)-\(end - 1)"],
             responseLimit: count)
-        let bytes = try transport.send(request) { response, url throws(ObjectError) in
+        let (bytes, facts) = try transport.send(request, policy) {
+            response, settings throws(ObjectError) in
+            let url = settings.url
             // The header has the form `bytes 0-9/100`. A store omits it if it sends the whole
             // object.
             let range = response.head.header("content-range")?.split(separator: "/" as Character)
-            if let size = range?.last.flatMap({ UInt64($0) }), size < end {
+            let size = range?.last.flatMap { UInt64($0) }
+            if let size, size < end {
                 throw ObjectError(.missing, "it has only \(size) bytes in \(url)")
             }
             guard response.body.count == count,
@@ -80,9 +123,13 @@ package struct S3Client: ObjectStore {
                 throw ObjectError(
                     .unavailable, "\(url) did not answer with the range that was asked for")
             }
-            return response.body
+            return (
+                response.body,
+                ObjectFacts(size: size, expiry: Self.expiry(in: response.head, settings))
+            )
         }
         unsafe bytes.withUnsafeBytes { unsafe buffer.copyMemory(from: $0) }
+        return facts
     }
 
     package func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError) {
@@ -92,18 +139,24 @@ package struct S3Client: ObjectStore {
         // A store that repeats a continuation token would keep this loop running forever.
         var tokens: Set<String> = []
         while true {
-            let page = try transport.send(request) { response, url throws(ObjectError) in
+            let (page, folder) = try transport.send(request, policy) {
+                response, settings throws(ObjectError) in
                 guard let page = ListingPage(response.body),
                     page.continuation.map(tokens.contains) != true
                 else {
                     throw ObjectError(
                         .unavailable,
-                        "\(url) did not answer with a list of objects: check that tier.url names a bucket"
+                        "\(settings.url) did not answer with a list of objects: check that tier.url names a bucket"
                     )
                 }
-                return page
+                return (page, settings.folder)
             }
-            for object in page.objects { body(object) }
+            for object in page.objects where object.key.hasPrefix(folder) {
+                body(
+                    ListedObject(
+                        key: String(object.key.dropFirst(folder.count)), size: object.size,
+                        isArchived: object.isArchived))
+            }
             guard let token = page.continuation else { return }
             tokens.insert(token)
             request.query["continuation-token"] = token
@@ -113,7 +166,7 @@ package struct S3Client: ObjectStore {
     /// Deletes an object, if it exists.
     package func delete(_ key: String) throws(ObjectError) {
         do {
-            try transport.send(S3Request(method: "DELETE", key: key)) { _, _ in }
+            try transport.send(S3Request(method: "DELETE", key: key), policy) { _, _ in }
         } catch {
             guard error.kind == .missing else { throw error }
         }

@@ -71,7 +71,7 @@ struct ListingPage {
 
 extension ObjectError {
     /// Describes an error response by its code alone, because its message may quote the access key.
-    init(status: Int, body: [UInt8], from url: BucketURL) {
+    init(status: Int, body: [UInt8], from url: BucketURL, to request: S3Request) {
         let code = Element(bytes: body[...])["Code"].flatMap {
             $0.count <= 64 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
                 ? $0 : nil
@@ -85,13 +85,18 @@ extension ObjectError {
             case (_, "NoSuchBucket"): "check tier.url, or create the bucket"
             case (300..<400, _), (_, "AuthorizationHeaderMalformed"):
                 "check tier.url and tier.region"
-            case (401, _), (403, _): "check the keys in [tier], and their rights"
+            case (_, "InvalidAccessKeyId"): "check tier.access_key"
+            case (_, "SignatureDoesNotMatch"): "check tier.secret_key"
+            case (401, _), (403, _):
+                "check the keys in [tier], and their right \(request.permission)"
+            case (404, _) where request.key.isEmpty:
+                "check tier.url, and put any folder into tier.folder"
             default: nil
             }
         // Status 416 means that the object ends before the requested range.
         let isMissing = (status == 404 && code == "NoSuchKey") || status == 416
-        // Status 507 means that the store is full, which a retry does not change.
-        let isServerFault = status >= 500 && status != 507
+        // A retry does not help if the store lacks a feature (501), or is full (507).
+        let isServerFault = status >= 500 && status != 501 && status != 507
         let isTemporary =
             isServerFault || status == 408 || status == 429 || code == "RequestTimeout"
         self.init(

@@ -6,26 +6,13 @@ import Platform
 import Sockets
 import Locks
 
-/// Sends signed requests with the current settings, and decides how long to keep trying.
+/// Sends signed requests with the current settings, and repeats them by a ``RetryPolicy``.
 final class S3Transport: Sendable {
-    /// The limits for the attempts of one request.
-    struct Patience {
-        /// The limits for a request that a client may be waiting for.
-        static let brief = Patience(
-            tries: 3, total: .seconds(10), silence: .seconds(5), transfer: .seconds(120))
-        /// The limits for a part of an upload, whose failure wastes all earlier parts.
-        static let long = Patience(
-            tries: .max, total: .seconds(300), silence: .seconds(60), transfer: .seconds(3600))
-
-        let tries: Int
-        /// The time after which no further attempt begins.
-        let total: Duration
-        /// How long one attempt may go without progress.
-        let silence: Duration
-        /// How long one attempt may take altogether.
-        let transfer: Duration
-    }
-
+    /// How long a body is held back after a broken connection.
+    ///
+    /// A store may refuse an upload by its headers and close at once, which loses the refusal while the
+    /// body is being sent.
+    private static let refusalWait = Duration.seconds(1)
     /// The number of requests that may wait for a store which has stopped answering.
     private static let probeLimit = 8
     /// Transfers have their own threads, so that they do not delay the server's other requests.
@@ -33,7 +20,10 @@ final class S3Transport: Sendable {
 
     private struct State {
         var settings: S3Settings?
+        var version = 0
         var client: HTTPClient?
+        /// The proxy that `client` uses.
+        var tunnel: Tunnel?
         var traffic = ObjectTraffic()
         var isClosed = false
         /// The number of requests in progress.
@@ -42,7 +32,7 @@ final class S3Transport: Sendable {
         /// The error of a slow attempt, if the store has answered nothing since that attempt began.
         ///
         /// While it is set, requests beyond `probeLimit` fail with it at once.
-        var silence: ObjectError?
+        var silence: FailedAttempt?
     }
 
     /// The client has its own TLS endpoint, so that it never shows the cluster's certificates to
@@ -51,15 +41,21 @@ final class S3Transport: Sendable {
     private let state = Mutex(State())
 
     var settings: S3Settings? { state.withLock { $0.settings } }
+    var settingsVersion: Int { state.withLock { $0.version } }
     var traffic: ObjectTraffic { state.withLock { $0.traffic } }
 
     func apply(_ settings: S3Settings?) {
         state.withLock { state in
             state.settings = settings
+            state.version += 1
             state.silence = nil
             guard let settings else { return }
             tls.apply(settings.tls.map { .required($0) } ?? .plaintext)
-            state.client = state.client ?? HTTPClient(loops: Self.loops, tls: tls)
+            var limits = HTTPClient.Limits()
+            limits.tunnel = try? settings.tunnel.get()
+            guard state.client == nil || state.tunnel != limits.tunnel else { return }
+            state.tunnel = limits.tunnel
+            state.client = HTTPClient(loops: Self.loops, limits: limits, tls: tls)
         }
     }
 
@@ -69,45 +65,59 @@ final class S3Transport: Sendable {
     ///
     /// `accept` converts a successful response, or throws if it is not what was asked for.
     func send<Value>(
-        _ request: S3Request, _ patience: Patience = .brief, isCancelled: () -> Bool = { false },
-        accept: (BlockingCall.Response, BucketURL) throws(ObjectError) -> Value
+        _ request: S3Request, _ policy: RetryPolicy,
+        accept: (BlockingCall.Response, S3Settings) throws(ObjectError) -> Value
     ) throws(ObjectError) -> Value {
-        let deadline = ContinuousClock.now + patience.total
+        let began = ContinuousClock.now
         var tries = 0
-        var pause = Duration.milliseconds(100)
-        func isOver() -> Bool { state.withLock { $0.isClosed } || isCancelled() }
+        var bodyDelay = Duration.zero
         while true {
-            do throws(ObjectError) {
-                let (response, url) = try attempt(request, patience, isOver: isOver)
+            do throws(FailedAttempt) {
+                let (response, settings) = try attempt(request, policy, bodyDelay: bodyDelay)
+                policy.noteAnswer()
                 guard response.head.status < 300 else {
-                    throw ObjectError(status: response.head.status, body: response.body, from: url)
+                    throw FailedAttempt(
+                        error: ObjectError(
+                            status: response.head.status, body: response.body, from: settings.url,
+                            to: request),
+                        cause: .busy,
+                        retryAfter: FailedAttempt.pause(
+                            in: response.head.header("retry-after"), now: Int64(WallClock.seconds)))
                 }
-                return try accept(response, url)
-            } catch {
+                do throws(ObjectError) { return try accept(response, settings) } catch {
+                    throw FailedAttempt(error: error)
+                }
+            } catch let failure {
                 state.withLock { $0.traffic.failures += 1 }
-                let next = ContinuousClock.now + pause * Double.random(in: 0.5...1)
                 tries += 1
-                pause = min(pause * 4, .seconds(10))
-                guard error.kind == .unavailable, tries < patience.tries, next < deadline else {
-                    throw error
-                }
+                bodyDelay = failure.cause == .brokenConnection ? Self.refusalWait : .zero
+                guard let pause = policy.pause(after: failure, tries: tries, elapsed: .now - began)
+                else { throw failure.error }
+                let next = ContinuousClock.now + pause
                 while ContinuousClock.now < next {
-                    if isOver() { throw error }
+                    if isOver(policy) { throw failure.error }
                     usleep(20_000)
                 }
             }
         }
     }
 
-    /// Signs and sends a request once, and returns the response with the bucket that it came from.
-    private func attempt(_ request: S3Request, _ patience: Patience, isOver: () -> Bool)
-        throws(ObjectError) -> (BlockingCall.Response, BucketURL)
+    private func isOver(_ policy: RetryPolicy) -> Bool {
+        state.withLock { $0.isClosed } || policy.isCancelled
+    }
+
+    /// Signs and sends a request once, and returns the response with the settings that were used.
+    private func attempt(_ request: S3Request, _ policy: RetryPolicy, bodyDelay: Duration)
+        throws(FailedAttempt) -> (BlockingCall.Response, S3Settings)
     {
-        let (settings, client) = try state.withLock { state throws(ObjectError) in
-            guard !state.isClosed else { throw ObjectError(.refused, "this server is stopping") }
-            guard let settings = state.settings, let client = state.client else {
-                throw .unconfigured
+        let (settings, client) = try state.withLock { state throws(FailedAttempt) in
+            guard !state.isClosed else {
+                throw FailedAttempt(error: ObjectError(.refused, "this server is stopping"))
             }
+            guard let settings = state.settings, let client = state.client else {
+                throw FailedAttempt(error: .unconfigured)
+            }
+            if case .failure(let error) = settings.tunnel { throw FailedAttempt(error: error) }
             if let silence = state.silence, state.waiting >= Self.probeLimit { throw silence }
             state.waiting += 1
             state.traffic.requests += 1
@@ -116,25 +126,27 @@ final class S3Transport: Sendable {
         defer { state.withLock { $0.waiting -= 1 } }
         let url = settings.url
         let began = ContinuousClock.now
-        var (target, headers) = settings.signer.sign(request, for: url, at: Int(WallClock.seconds))
+        let timeouts = policy.timeouts
+        var (target, headers) = settings.signer.sign(
+            request.inside(settings.folder), for: url, at: Int(WallClock.seconds))
         if request.method == "PUT" { headers.append(("content-length", "\(request.body.count)")) }
         do throws(ClientError) {
             let response = try BlockingCall(
                 to: "\(url.server)", responseLimit: request.responseLimit
             ).run(
                 head: ClientRequest.head(request.method, target, to: url.host, headers: headers),
-                body: request.body,
-                timeout: patience.silence, with: client, on: Self.loops.next()
-            ) { isOver() || ContinuousClock.now - began > patience.transfer }
+                body: request.body, after: bodyDelay, timeout: timeouts.silence, with: client,
+                on: Self.loops.next()
+            ) { isOver(policy) || ContinuousClock.now - began > timeouts.transfer }
             state.withLock { state in
                 state.answeredAt = .now
                 state.silence = nil
                 state.traffic.uploadedBytes += UInt64(request.body.count)
                 state.traffic.downloadedBytes += UInt64(response.body.count)
             }
-            return (response, url)
+            return (response, settings)
         } catch {
-            let failure = ObjectError(.unavailable, "the object store failed: \(error)")
+            let failure = FailedAttempt(error)
             // A quick failure, such as a refused connection, ties up no threads.
             if ContinuousClock.now - began > .seconds(2) {
                 state.withLock { state in

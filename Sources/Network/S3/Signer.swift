@@ -13,6 +13,23 @@ struct S3Request: Sendable {
     var body: [UInt8] = []
     /// The length of the longest body that a successful response may have.
     var responseLimit = 0
+
+    /// The permission that a key needs for the request.
+    var permission: String {
+        switch method {
+        case "PUT": "s3:PutObject"
+        case "DELETE": "s3:DeleteObject"
+        default: key.isEmpty ? "s3:ListBucket" : "s3:GetObject"
+        }
+    }
+
+    /// Returns the request for the same object or listing below a folder of the bucket.
+    func inside(_ folder: String) -> S3Request {
+        var request = self
+        if !key.isEmpty { request.key = folder + key }
+        request.query["prefix"] = query["prefix"].map { folder + $0 }
+        return request
+    }
 }
 
 /// Signs requests with AWS Signature Version 4.

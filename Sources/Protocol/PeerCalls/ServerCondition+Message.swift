@@ -29,6 +29,7 @@ extension ServerCondition {
         new.clock.jump = min(max(message.clockJumpSeconds, 0), Self.clockLimit)
         new.clock.isIndependent = message.isClockIndependent
         new.savedRecords = message.savedRecords
+        new.tierWarnings = Array(message.tierWarnings.prefix(Self.tierWarningLimit))
         return new
     }
 
@@ -51,6 +52,7 @@ extension ServerCondition {
         message.clockJumpSeconds = clock.jump
         message.isClockIndependent = clock.isIndependent
         message.savedRecords = savedRecords
+        message.tierWarnings = tierWarnings
     }
 }
 

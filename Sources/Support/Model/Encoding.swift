@@ -1,4 +1,4 @@
-/// The random, nonzero id of an ``Encoding``, which is never used twice.
+/// The random, nonzero id of an ``Encoding``, which never stands for other bytes.
 package typealias EncodingID = UInt64
 
 /// Describes how the first bytes of a data file, its *base*, were split into immutable shards or objects.

@@ -3,7 +3,7 @@
 /// The enum is indirect, because the leader keeps an optional one for every replica, which should
 /// be small.
 package indirect enum ObjectFault: Sendable, Hashable, CustomStringConvertible {
-    /// The replica has just been opened, and has not listed its objects yet.
+    /// The replica has just been opened, and has not checked its objects yet.
     case unchecked
     case unreachable(String)
     /// The store lacks an object, or has returned other bytes than it was given.

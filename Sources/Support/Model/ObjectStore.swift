@@ -5,11 +5,17 @@
 package protocol ObjectStore: Sendable {
     /// The bucket that the settings name, or `nil` without settings.
     var location: String? { get }
+    /// A number that changes with the settings.
+    var settingsVersion: Int { get }
     var traffic: ObjectTraffic { get }
-    func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError)
+
+    /// Returns a view for one job, whose calls outlast throttling and broken connections.
+    func waiting(_ patience: JobPatience) -> any ObjectStore
+
+    func put(_ key: String, _ bytes: [UInt8]) throws(ObjectError) -> ObjectFacts
     /// Fills `buffer`, which must not be empty, with unverified bytes.
     func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
-        throws(ObjectError)
+        throws(ObjectError) -> ObjectFacts
     /// Passes the objects whose keys begin with `prefix` to `body`.
     func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError)
     /// Makes all present and future calls fail, for a shutdown.
@@ -18,13 +24,51 @@ package protocol ObjectStore: Sendable {
 
 extension ObjectStore {
     package var isConfigured: Bool { location != nil }
+
+    /// Returns a range of an object, which must not be empty.
+    package func read(_ key: String, _ range: Range<Int>) throws(ObjectError) -> (
+        bytes: [UInt8], facts: ObjectFacts
+    ) {
+        var bytes = [UInt8](repeating: 0, count: range.count)
+        let facts = try unsafe bytes.withUnsafeMutableBufferPointer { all throws(ObjectError) in
+            try unsafe read(key, at: UInt64(range.lowerBound), into: .init(all))
+        }
+        return (bytes, facts)
+    }
+}
+
+/// How long a job waits for an object store that is busy or failing.
+package struct JobPatience: Sendable {
+    package static let usualLimit = Duration.seconds(900)
+
+    /// The time for which one request is repeated.
+    package let limit: Duration
+    package let isCancelled: @Sendable () -> Bool
+
+    package init(_ limit: Duration = usualLimit, unless isCancelled: @escaping @Sendable () -> Bool)
+    {
+        self.limit = limit
+        self.isCancelled = isCancelled
+    }
+}
+
+/// What a store says about an object when that is written or read.
+package struct ObjectFacts: Sendable {
+    package var size: UInt64?
+    /// A sentence about the lifecycle rule that is going to delete the object.
+    package var expiry: String?
+
+    package init(size: UInt64? = nil, expiry: String? = nil) {
+        self.size = size
+        self.expiry = expiry
+    }
 }
 
 /// An object in the listing of a bucket.
 package struct ListedObject: Sendable, Equatable {
     package let key: String
     package let size: UInt64
-    /// Whether the object's storage class needs a restore before it can be read.
+    /// Whether the object has a storage class that can be read only after a restore.
     package let isArchived: Bool
 
     package init(key: String, size: UInt64, isArchived: Bool = false) {

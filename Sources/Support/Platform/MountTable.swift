@@ -33,7 +33,7 @@ package struct MountTable {
     }
 
     private static func mountPoints(in table: String) -> [String] {
-        table.split(separator: "\n").compactMap { line in
+        table.split(whereSeparator: \.isNewline).compactMap { line in
             let fields = line.split { $0 == " " || $0 == "\t" }
             // The fields are the device, the mount point and the type of the file system.
             guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"),

@@ -192,3 +192,11 @@ final class PosixFile: DiskFile {
         }
     }
 }
+
+extension DiskFile {
+    /// Drops the file from the page cache, and returns whether its next reads are certain to reach the disk.
+    package func evictFromCache() throws(DiskError) -> Bool {
+        guard let systemDescriptor else { return false }
+        return weed_evict(systemDescriptor, off_t(try length())) != 0
+    }
+}

@@ -16,6 +16,12 @@ package enum RecordChecksum {
     /// Returns the checksum in the form that SeaweedFS stored before release 3.09.
     package static func legacy(_ crc: UInt32) -> UInt32 { (crc >> 15 | crc << 17) &+ 0xa282_ead8 }
 
+    /// Undoes ``legacy(_:)``.
+    package static func original(ofLegacy stored: UInt32) -> UInt32 {
+        let rotated = stored &- legacy(0)
+        return rotated << 15 | rotated >> 17
+    }
+
     /// Returns whether two checksums are equal, allowing either to be in the legacy form.
     package static func isSame(_ one: UInt32, _ other: UInt32) -> Bool {
         one == other || one == legacy(other) || other == legacy(one)

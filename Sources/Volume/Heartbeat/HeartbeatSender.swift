@@ -176,6 +176,7 @@ extension VolumeService {
             takesPublicUploads: policy.takesPublicUploads)
         condition.clock = clockWatch.status
         condition.savedRecords = savedRecords.reported
+        condition.tierWarnings = shards.tierWarnings
         return condition
     }
 

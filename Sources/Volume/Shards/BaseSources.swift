@@ -71,5 +71,15 @@ final class BaseSources: Sendable {
         func verify(isCancelled: () -> Bool) throws(BaseError) {
             try resolved().verify(isCancelled: isCancelled)
         }
+
+        func lacksAll(of range: Range<UInt64>) -> Bool {
+            (try? resolved())?.lacksAll(of: range) == true
+        }
+
+        func waiting(_ patience: JobPatience) -> any BaseSource {
+            (try? resolved())?.waiting(patience) ?? self
+        }
+
+        var warning: String? { (try? resolved())?.warning }
     }
 }

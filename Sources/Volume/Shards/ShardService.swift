@@ -23,12 +23,13 @@ package final class ShardService: Sendable {
     package let receivers: WorkerPool
     /// The number of shards that are being received.
     package let uploads = Atomic(0)
-    /// Threads for the listings of tiered volumes, each of which has at most one queued.
+    /// Threads for the checks of tiered volumes, each of which has at most one queued.
     private let listers = WorkerPool(name: "tier-check", upTo: 4)
     private let bases: BaseSources
     private let objectStore: (any ObjectStore)?
     private let directories: Directories
     private let upkeep = Mutex<[Task<Void, Never>]>([])
+    private let warnings = Mutex<[String]>([])
     private let slots = Mutex(ShardSlots())
 
     /// The state that an operation's thread shares with its caller.
@@ -78,6 +79,9 @@ package final class ShardService: Sendable {
             maintenance: directories.store.maintenance, logger: logger)
     }
 
+    /// The warnings of the first few tiered volumes that have one.
+    package var tierWarnings: [String] { warnings.withLock { $0 } }
+
     package var maintenance: MaintenanceBudget { directories.store.maintenance }
 
     private var usableDirectories: [Int] {
@@ -110,14 +114,21 @@ package final class ShardService: Sendable {
             try? await directories.shared.run { host.refreshLocations() }
         }
         let checks = ShardService.everySecond {
-            [bases, listers, objectStore, start = ContinuousClock.now] in
-            let now = ContinuousClock.now - start
-            let bucket = objectStore?.location
-            let all = bases.tiered.compactMap(store.volume).compactMap(ObjectCheck.init)
-            for (place, check) in all.enumerated()
-            where check.tick(now: now, bucket: bucket, isProbe: place == 0) {
-                listers.submit { check.run() }
+            [weak self, bases, listers, objectStore, start = ContinuousClock.now] in
+            var tick = CheckSchedule.Tick(now: ContinuousClock.now - start)
+            tick.bucket = objectStore?.location
+            tick.settingsVersion = objectStore?.settingsVersion ?? 0
+            tick.isProbe = true
+            var warnings: [String] = []
+            for id in bases.tiered.sorted() {
+                guard let check = store.volume(id).flatMap(ObjectCheck.init) else { continue }
+                if check.tick(tick) { listers.submit { check.run() } }
+                tick.isProbe = false
+                if warnings.count < ServerCondition.tierWarningLimit, let warning = check.warning {
+                    warnings.append("volume \(id): \(warning)")
+                }
             }
+            self?.warnings.withLock { $0 = warnings }
         }
         upkeep.withLock { $0 = ticks + [lookups, checks] }
     }

@@ -150,7 +150,7 @@ final class FakeServer: VolumeServerPeer {
         switch operation {
         case .verify(let id): reply.shards = state.withLock { $0.shards[id].map { [$0] } ?? [] }
         case .remove(let id, _): update { $0.shards[id] = nil }
-        case .locate, .findObjects: break
+        case .locate, .findObjects, .describeUpload: break
         case .write, .extract, .freeze: throw StepError(.failed, "no space left on device")
         }
         return reply

@@ -56,6 +56,8 @@ enum Plant: String, CaseIterable, Sendable {
     case convergence
     /// A scrub resumes behind records that it has not read.
     case scrub
+    /// The scan of an arriving copy overlooks a changed byte.
+    case receiptScan
     /// A repair writes what it fetched although the key has changed since.
     case repair
     /// An audit overlooks the changes that other members are coordinating.
@@ -129,6 +131,12 @@ enum Plant: String, CaseIterable, Sendable {
     case onlyPruneDeletes
     /// An unfinished upload is never retired.
     case pendingObjects
+    /// A prune deletes an upload that the leader may still resume.
+    case resumableObjects
+    /// A job gives up as soon as a client would.
+    case impatientJob
+    /// A check counts a listed object as readable.
+    case listingAlone
     /// The vacuum rewrites a tiered volume.
     case tieredVacuum
 
@@ -261,7 +269,10 @@ enum Plant: String, CaseIterable, Sendable {
             [9]
         case .tombstone, .fingerprint, .tableScan: [10]
         case .unreachableBase, .departedHolder: [11]
-        case .objectStatus, .pendingObjects, .tieredVacuum, .allMembersFind: [0]
+        case .objectStatus, .pendingObjects, .tieredVacuum, .allMembersFind, .impatientJob,
+            .listingAlone:
+            [0]
+        case .resumableObjects: [21]
         case .storeOutage, .changedRecord: [0, 10, 11]
         case .unlistedObjects: [21]
         case .onlyPruneDeletes: [12]

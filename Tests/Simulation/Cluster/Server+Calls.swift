@@ -201,9 +201,15 @@ extension Server {
         let rows = try disk.openNameless(in: paths.directory)
         try unsafe file.write(image.data.span.bytes, at: 0)
         try unsafe rows.write(image.index.span.bytes, at: 0)
+        func damageInTransit() {
+            guard world.damagesCopies else { return }
+            (file as? SimulatedFile)?.inode.rot(at: 8 + RecordHeader.length + 4)
+        }
+        if world.plant != .receiptScan { damageInTransit() }
         // A real copy is scanned while it arrives, if that is for the leader.
         let scanned = isHeld ? image.origin.indexedLength : nil
         let prefix = scanned.flatMap { IntactPrefix(of: file, end: $0, paths: paths) }
+        if world.plant == .receiptScan { damageInTransit() }
         var check = try CopyCheck(
             file, rows: rows, paths: paths, origin: image.origin, now: wallClock,
             bases: engine.bases, after: prefix, on: disk)

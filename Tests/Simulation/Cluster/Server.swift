@@ -254,7 +254,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
         if world.chance(20) { for volume in openVolumes { host.claim(volume) } }
         shards?.refreshLocations()
-        for check in openVolumes.compactMap(ObjectCheck.init) where check.tick(now: now) {
+        for check in openVolumes.compactMap(ObjectCheck.init) where check.tick(.init(now: now)) {
             check.run()
         }
         for number in machine.directories.indices { shards?.tick(directory: number) }

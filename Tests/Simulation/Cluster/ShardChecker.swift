@@ -22,6 +22,7 @@ final class ShardChecker {
     private var unreadable: Set<BasePlace> = []
     /// When the job began that retired each encoding.
     private var retirements: [EncodingID: Ticks] = [:]
+    private var pruned: Set<EncodingID> = []
 
     init(_ world: World) { self.world = world }
 
@@ -102,6 +103,7 @@ final class ShardChecker {
         guard let retirement = retirements[folder.encoding] else {
             return world.fail(21, "\(folder.prefix) is deleted, but was never retired")
         }
+        pruned.insert(folder.encoding)
         _ = recount(folder.volume)
         // `checkBases` has made sure that only a disk from the past can still use it.
         if let used = basesInUse(of: folder.volume).first(where: { $0.id == folder.encoding }) {
@@ -189,6 +191,14 @@ final class ShardChecker {
             guard let leader, job?.step == .erasure(.confirm) else { continue }
             checkVerified(entry.encoding, of: id, by: leader)
             world.coverage.count(entry.encoding.kind == .objects ? "uploads" : "encodings")
+        }
+        for entry in row.encodings.listed
+        where !entry.isReady && before?.encodings.retired.contains(entry.encoding.id) == true {
+            world.coverage.count("resumed uploads")
+            // A real prune takes time, so it could delete what the new attempt has verified.
+            if pruned.contains(entry.encoding.id), !world.oracle.isCatalogRestored {
+                world.fail(21, "a pruned upload is resumed: \(world.describe(id))")
+            }
         }
         world.tier?.plantDeletion(after: row)
         checkBases(of: id)

@@ -205,7 +205,7 @@ extension ShardOperation {
         case .write(let write): write.volume.id
         case .extract(let extraction): extraction.volume.id
         case .freeze(let name, _): name.id
-        case .findObjects(let id, _, _): id
+        case .findObjects(let id, _, _, _), .describeUpload(let id, _, _): id
         case .verify(let id), .remove(let id, _), .locate(let id): id.volume
         }
     }
@@ -218,7 +218,9 @@ extension ShardOperation {
         case .extract(let extraction): "extract volume \(volume) (\(extraction.encoding.id.short))"
         case .freeze(_, let label): "seal volume \(volume) as \(label.short)"
         case .verify(let id): "verify \(id)"
-        case .findObjects(_, let encoding, _):
+        case .describeUpload(_, let encoding, _):
+            "describe volume \(volume) as \(encoding.id.short)"
+        case .findObjects(_, let encoding, _, _):
             "find the objects of volume \(volume) (\(encoding.id.short))"
         case .remove(let id, _): "remove \(id)"
         case .locate(let id): "locate the shards of volume \(volume) (\(id.encoding.short))"

@@ -27,6 +27,8 @@ final class World: @unchecked Sendable {
 
     let seed: UInt64
     let plant: Plant?
+    /// Whether the first file of each copied volume arrives with a changed byte.
+    var damagesCopies = false
     let hasErasure: Bool
     let root: String
     let timeline: Timeline

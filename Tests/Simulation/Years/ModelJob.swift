@@ -291,7 +291,7 @@ final class ModelJob {
             encoding.pageSize = 16 << 20
             encoding.checksums = [1]
             written = encoding
-        case .findObjects: break
+        case .findObjects, .findUpload: break
         case .confirm: update { row in written.map { row.encodings.list($0, isReady: true) } }
         case .rebuild(let encoding, let targets):
             if let encoding = base(.existing(encoding)) { try write(encoding, to: targets) }

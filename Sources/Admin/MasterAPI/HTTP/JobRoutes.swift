@@ -232,6 +232,7 @@ extension LeaderView {
         case .decode(let isForced): .decode(force: isForced)
         case .verifyShards: .verifyShards
         case .discardShards: .discardShards
+        case .discardUpload: .discardUpload
         }
     }
 }

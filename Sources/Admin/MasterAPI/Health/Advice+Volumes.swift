@@ -13,7 +13,7 @@ extension Advice {
         let unreadable = [
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
             LostFilesAdvice(advice: self).issue, TierAdvice(advice: self).lost,
-            TierAdvice(advice: self).unreachable,
+            TierAdvice(advice: self).unreachable, TierAdvice(advice: self).warnings,
         ]
         let atRisk = [
             underReplicated, shards.missing, shards.damaged, shards.unconverted(.shardsMissing),

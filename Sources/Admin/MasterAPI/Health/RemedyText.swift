@@ -120,7 +120,7 @@ extension Advice {
         case .discardShards: command("volume delete -yes -unlistedShards \(ids)")
         case .delete: command("volume delete \(ids)")
         case .create, .move, .changeDiskType, .join, .deleteInCollection, .vacuum, .audit, .encode,
-            .tier, .verifyShards:
+            .tier, .verifyShards, .discardUpload:
             command("cluster status")
         }
     }

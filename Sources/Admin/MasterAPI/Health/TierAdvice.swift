@@ -11,9 +11,26 @@ struct TierAdvice {
 
     var unreachable: HealthIssue? {
         issue(.storeUnreachable, "tiered data that a server cannot reach") { _ in
-            "Check the object store, and [tier] in the security.toml of those servers. They try again every "
-                + "10 seconds, and need no restart."
+            "Check the object store, and [tier] in the security.toml of those servers. They try again within "
+                + "a minute. Only a change of their environment variables needs a restart."
         }
+    }
+
+    var warnings: HealthIssue? {
+        let servers = advice.view.topology.sortedServers.filter {
+            !$0.condition.tierWarnings.isEmpty
+        }
+        guard advice.only == nil, !servers.isEmpty else { return nil }
+        let reasons = servers.flatMap { server in
+            server.condition.tierWarnings.map { "on \(server.url), \($0)" }
+        }
+        return HealthIssue(
+            .attention,
+            Advice.count(servers.count, "server", "warns", "warn") + " of the object store",
+            reasons: reasons.limited,
+            remedy:
+                "The objects can still be read, and more volumes may be affected. After a correction, the warning "
+                + "ends with each volume's next check, which `weed volume verify` runs at once.")
     }
 
     var lost: HealthIssue? {

@@ -43,6 +43,7 @@ extension LeaderView {
             if showsObjects, let use = health(of: id).map({ ObjectUse($0, conditions) }) {
                 entry.usedEncodings = use.used.map { Encoding.name(of: $0) }
                 entry.retiredEncodings = use.retired.map { Encoding.name(of: $0) }
+                entry.resumableEncoding = use.resumable.map { Encoding.name(of: $0) }
             }
             stream.json.encode(entry)
             try await stream.sendIfFull()

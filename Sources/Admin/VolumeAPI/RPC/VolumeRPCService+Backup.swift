@@ -71,7 +71,7 @@ extension VolumeRPCService {
                     contentsOf: needles.filter { !$0.isExpired(at: now) }.map { needle in
                         var file = VolumeServerPb_ReadAllNeedlesResponse(needle, volume: id)
                         if request.withoutData { file.leaveDataOut() }
-                        if !needle.hasContent { file.dataSize = needle.length }
+                        if !needle.hasContent { file.dataSize = needle.listedSize }
                         return file
                     })
             }

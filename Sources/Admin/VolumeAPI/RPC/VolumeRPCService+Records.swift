@@ -50,7 +50,7 @@ extension VolumeRPCService {
         }
         let (offset, size) = try VolumeRPCService.place(request.offset, request.size)
         let needle = try await read(request.volumeID, absent: absent) { volume in
-            try volume.needle(key, at: offset, size: size)
+            try volume.metadata(of: key, at: offset, size: size)
         }
         return .with {
             $0.cookie = needle.cookie
@@ -67,7 +67,11 @@ extension VolumeRPCService {
     ) async throws -> VolumeServerPb_VolumeNeedleStatusResponse {
         let id = request.volumeID
         let key = request.needleID
-        guard let needle = try await liveFile(key, in: id, acceptsLoss: request.acceptsLoss) else {
+        guard
+            let needle = try await liveFile(
+                key, in: id, acceptsLoss: request.acceptsLoss,
+                verifiesTiered: request.verifiesTiered)
+        else {
             if context.isSeaweedFS, let volume = service.store.volume(id) {
                 try await toolGuard.requireCurrent(volume)
             }
@@ -86,7 +90,7 @@ extension VolumeRPCService {
 
     /// Reads a live file from the volume, or from the shards that SeaweedFS has made of it.
     private func liveFile(
-        _ key: NeedleKey, in id: VolumeID, acceptsLoss: Bool
+        _ key: NeedleKey, in id: VolumeID, acceptsLoss: Bool, verifiesTiered: Bool
     ) async throws -> StoredNeedle? {
         if let shards = service.unconverted.host.volume(id) {
             return try await UnconvertedRPCService(server: self).run {
@@ -94,9 +98,13 @@ extension VolumeRPCService {
             }
         }
         return try await read(id, absent: "\(LegacyError.missingVolume) \(id)") { volume in
+            // Once objects are known to be lost, only a whole read tells which files they held.
+            let isWhole = verifiesTiered || ObjectCheck(of: volume)?.fault?.isLoss == true
             do {
                 return try volume.cookie(of: key).flatMap {
-                    try volume.read(key, cookie: $0.cookie)
+                    try volume.read(
+                        key, cookie: $0.cookie, streamsBase: false,
+                        extent: isWhole ? .whole : .wholeUnlessTiered)
                 }
             } catch let error as NeedleError where error.isDueToGap {
                 throw RPCError(code: .dataLoss, message: error.description)

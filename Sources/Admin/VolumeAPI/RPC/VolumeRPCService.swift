@@ -294,8 +294,13 @@ extension VolumeRPCService {
         let (index, fileID) = try await run(on: disk(volume.id)) { _ in
             (try volume.legacyIndex().length, volume.dataFileID)
         }
+        let base = volume.base
         let info = volume.info
+        // The objects must belong to the revision that is reported, which a rebase changes.
+        let objects = base?.kind == .objects && volume.base == base ? base : nil
         return .with {
+            $0.objectsID = objects?.id ?? 0
+            $0.objectsSize = objects?.baseSize ?? 0
             $0.volumeID = info.id
             $0.datFileID = fileID
             $0.datFileTimestampSeconds = UInt64(clamping: info.modifiedAtSecond)

@@ -15,12 +15,20 @@ struct TierSummary {
             else { return nil }
             return "volume \(id): \(fault)"
         }
-        guard !reasons.isEmpty else { return nil }
+        guard !reasons.isEmpty else { return warning }
         return HealthIssue(
             .unreadable,
             "This server cannot read all of \(Quantity.count(reasons.count, "tiered volume"))",
             reasons: reasons.limited,
             remedy: "Check the object store, and [tier] in security.toml.")
+    }
+
+    private var warning: HealthIssue? {
+        let reasons = service.shards.tierWarnings
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .attention, "The object store needs attention", reasons: reasons,
+            remedy: "The objects can still be read, and more volumes may be affected.")
     }
 
     func write(to text: inout MetricsText) {

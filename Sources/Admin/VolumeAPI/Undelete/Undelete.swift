@@ -108,7 +108,14 @@ struct Undelete: Sendable {
             throw Failure(service.writePath.forwarder.absence(of: id.volume))
         }
         if let error = await service.writePath.awaitCurrent(id, in: volume) { throw Failure(error) }
-        let found = try await onDisk { try volume.lastVersion(id.key, cookie: id.cookie) }
+        var found = try await onDisk {
+            try volume.lastVersion(id.key, cookie: id.cookie, extent: .wholeUnlessTiered)
+        }
+        if let (needle, isDeleted) = found, !needle.hasContent,
+            needle.isChunkManifest || (isDeleted && !isDryRun)
+        {
+            found = try await onDisk { try volume.lastVersion(id.key, cookie: id.cookie) }
+        }
         guard let (needle, isDeleted) = found else { throw unknown }
         var outcome = Outcome(
             status: isDeleted ? .deleted : .exists, size: needle.length,

@@ -17,6 +17,9 @@ uint32_t weed_crc32c(uint32_t crc, const void *bytes, size_t length);
 /// preadv2 with RWF_NOWAIT: only what the page cache holds. -1 and errno EAGAIN when it would block.
 ssize_t weed_pread_nowait(int fd, void *buffer, size_t length, off_t offset);
 
+/// Drops a file of this length from the page cache, and returns whether its next reads are certain to reach the disk.
+int weed_evict(int fd, off_t length);
+
 /// Whether the page cache holds all of a range, by cachestat or else mincore; 0 also where neither can say.
 int weed_is_cached(int fd, off_t offset, off_t length);
 

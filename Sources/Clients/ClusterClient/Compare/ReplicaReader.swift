@@ -48,9 +48,11 @@ package struct ReplicaReader: Sendable {
 
     /// Asks the server to read and verify a file, and returns the file's status.
     ///
-    /// With `acceptsLoss`, a file that lacks shards is unreadable instead of unreachable.
+    /// With `acceptsLoss`, a file that lacks shards is unreadable instead of unreachable. The content
+    /// of a tiered file is downloaded only with `verifiesTiered`.
     package func stat(
-        _ key: NeedleKey, in volume: VolumeName, acceptsLoss: Bool = false
+        _ key: NeedleKey, in volume: VolumeName, acceptsLoss: Bool = false,
+        verifiesTiered: Bool = false
     ) async -> FileStatus {
         do throws(PeerError) {
             let found = try await channels.call(
@@ -59,6 +61,7 @@ package struct ReplicaReader: Sendable {
                     $0.volumeID = volume.id
                     $0.needleID = key
                     $0.acceptsLoss = acceptsLoss
+                    $0.verifiesTiered = verifiesTiered
                 })
             var status = FileStatus(
                 .there(cookie: found.cookie, checksum: found.crc, size: found.size))

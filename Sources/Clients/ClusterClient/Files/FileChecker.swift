@@ -5,8 +5,7 @@ import Locks
 /// Decides whether a file is stored: it and all of its chunks exist, and none is known to be
 /// damaged.
 ///
-/// No content is transferred, because a server verifies the checksum of a file before it answers a
-/// HEAD.
+/// No content is transferred, because a server refuses the HEAD of a file that it knows to be damaged.
 package final class FileChecker: Sendable {
     /// The part of a chunk manifest's JSON that the check needs.
     private struct Manifest: Decodable {

@@ -20,11 +20,14 @@ struct SourceReplica: Sendable {
         status.datFileID == 0 ? nil : String(status.datFileID, radix: 16)
     }
 
+    /// The id of the objects of a tiered replica, which all its replicas share.
+    var objects: String? { status.objectsID == 0 ? nil : Encoding.name(of: status.objectsID) }
+
     func position(length: UInt64, anchor: [UInt8]) -> SourcePosition {
         SourcePosition(
             node: node.http, grpcPort: node.grpcPort, epoch: epoch, fileID: fileID,
             revision: status.compactionRevision, length: length,
-            anchor: Data(anchor))
+            anchor: Data(anchor), objects: objects)
     }
 
     /// Returns the current end of the data file.

@@ -51,14 +51,40 @@ struct VolumeCopier {
                     length: base.source.length, anchor: Array(base.source.anchor))
                 return (content, "unchanged")
             }
-            if let content = try await extend(base, from: source, partial) {
+            if let content = try await extend(base, from: source, partial, at: base.source.length) {
                 return (content, "incremental")
             }
         }
         try await refuseRollback()
+        if let base = try base(), base.isWhole, gaps == 0, let objects = base.source.objects,
+            let source = best.first(where: {
+                $0.objects == objects && $0.status.objectsSize <= base.length
+            })
+        {
+            onSource(source)
+            return try await copyBeyondObjects(of: base, from: source, partial)
+        }
         onSource(best[0])
         let content = try await copyAll(from: best[0], keeping: 0)
         return (content, "full")
+    }
+
+    /// Copies only what a replica has beyond the objects that `base` begins with too.
+    private func copyBeyondObjects(
+        of base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?
+    ) async throws -> (content: VolumeBackup.Content, kind: String) {
+        let size = source.status.objectsSize
+        let path = history.path(of: base.file)
+        // Appending gives this replica's files only if it overrides all that the other one had added.
+        // It does not once it has vacuumed such a file away.
+        if let keys = try? DetachedCopy.storedKeys(
+            in: size..<base.length, of: path, volume: info.id, on: history.disk),
+            let content = try await extend(base, from: source, partial, at: size, overriding: keys)
+        {
+            return (content, "incremental")
+        }
+        let content = try await copyAll(from: source, keeping: 0, reusing: (path, size))
+        return (content, "full, with its objects from the last backup")
     }
 
     /// Throws if the only reachable replica was rolled back since the last backup, unless `-full`
@@ -114,12 +140,13 @@ struct VolumeCopier {
     /// Appends the source's new records to `base`, resuming the interrupted transfer `partial` if
     /// possible.
     ///
-    /// Returns `nil` if the new records are damaged. The caller must then make a full copy, which
+    /// Returns `nil` if the new records are damaged, or lack one of `keys`. The caller must then make a full copy, which
     /// can use the source's index to identify the damaged files.
     private func extend(
-        _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?
+        _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?,
+        at start: UInt64, overriding keys: Set<NeedleKey> = []
     ) async throws -> VolumeBackup.Content? {
-        let start = base.source.length
+        var uncovered = keys
         var synced = start
         if let partial, partial.start == start, try await source.continues(partial.source) {
             synced = partial.synced
@@ -130,8 +157,9 @@ struct VolumeCopier {
         }
         let isSound = try copy.isSelfContained(version: source.status.version) { key in
             if !damaged.isEmpty { damaged[key] = nil }
+            if !uncovered.isEmpty { uncovered.remove(key) }
         }
-        guard isSound, try copy.end() == end else { return nil }
+        guard isSound, uncovered.isEmpty, try copy.end() == end else { return nil }
         var content = base
         let path = history.path(of: base.file)
         try copy.append(to: path, at: base.length)
@@ -145,9 +173,11 @@ struct VolumeCopier {
     }
 
     private func copyAll(
-        from source: SourceReplica, keeping synced: UInt64
+        from source: SourceReplica, keeping synced: UInt64,
+        reusing prefix: (path: String, length: UInt64)? = nil
     ) async throws -> VolumeBackup.Content {
         let (copy, transfer) = try await begin(from: source, at: 0, synced: synced)
+        if let prefix { try copy.write(first: prefix.length, of: prefix.path) }
         let data = try await transfer.fetchData(source.status, from: copy.end())
         var end = data.length
         var origin = CopyOrigin?.none

@@ -138,6 +138,8 @@ struct SourcePosition: Codable, Sendable, Equatable {
     var length: UInt64
     /// The last bytes of the data file before the offset `length`, at most ``anchorBytes``.
     var anchor: Data
+    /// The id of the objects with which the data file begins, if the volume is tiered.
+    var objects: String?
 
     var address: PeerAddress? { PeerAddress(advertised: node, grpcPort: grpcPort) }
 }

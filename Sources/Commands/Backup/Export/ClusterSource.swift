@@ -18,6 +18,7 @@ package final class ClusterSource: ExportSource {
     /// The volumes in SeaweedFS's shards, which cannot be exported.
     package let unconverted: Set<VolumeID>
     package let volumes: [VolumeName]
+    package let hasTiered: Bool
     package let gap: String?
     /// The volumes of which `node` has only shards, so that another server supplies their files.
     private let onlyShards: Set<VolumeID>
@@ -46,6 +47,7 @@ package final class ClusterSource: ExportSource {
         let names = listed.map(\.name)
         unconverted = Set(found.unconverted.map(\.id))
         volumes = names.filter(scope.contains)
+        hasTiered = listed.contains { $0.encoded?.isTiered == true && scope.contains($0.name) }
         gap =
             (node == nil ? found.undescribed : nil)
             ?? closed.filter { scope.contains($0.name) }.omission

@@ -15,11 +15,16 @@ package struct RemoteTarget: RestoreTarget {
     private typealias Pb = VolumeServerPb_VolumeServer
 
     private let cluster: AdminSession
+    private let verifiesTiered: Bool
 
     /// Throws if the leader does not support jobs, which a restore needs.
-    package init(_ cluster: AdminSession) async throws(ClientFailure) {
+    ///
+    /// With `verifiesTiered`, a comparison downloads tiered files to find damage that is not known yet.
+    package init(_ cluster: AdminSession, verifiesTiered: Bool = false) async throws(ClientFailure)
+    {
         try await cluster.requireJobs()
         self.cluster = cluster
+        self.verifiesTiered = verifiesTiered
     }
 
     package var name: String { cluster.leader.http }
@@ -120,7 +125,7 @@ package struct RemoteTarget: RestoreTarget {
         -> FileStatus
     {
         await ReplicaReader(address: node, channels: cluster.channels)
-            .stat(key, in: volume, acceptsLoss: true)
+            .stat(key, in: volume, acceptsLoss: true, verifiesTiered: verifiesTiered)
     }
 
     package func readIndex(

@@ -151,7 +151,11 @@ struct RestoreCommand: Previewable {
         SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
         try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
             try await CommandFailure.catching {
-                let run = RestoreRun(from: reader, to: try await RemoteTarget(cluster), options)
+                let run = RestoreRun(
+                    from: reader,
+                    to: try await RemoteTarget(
+                        cluster, verifiesTiered: options.replacesDamaged || options.overwrites),
+                    options)
                 guard files.isEmpty else { return try await run.restore(files, report: report) }
                 let rules = await RestoreCommand.missingRules(SavedRules(in: backup), cluster)
                 try await run.restore(scope, missingRules: rules, report: report)

@@ -77,7 +77,7 @@ struct ProcessFlags {
             "trustedProxies", default: "",
             """
             Comma-separated addresses and networks of reverse proxies. For their requests, the \
-            white list and the logs use the client in X-Forwarded-For.
+            white list and the logs use the client in X-Forwarded-For or Forwarded.
             """)
         optionsPath = flags.optionsPath
         flags.takeForeignServerFlags()

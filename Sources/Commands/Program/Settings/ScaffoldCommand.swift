@@ -126,6 +126,10 @@ struct ScaffoldCommand: Previewable {
         #session_token = ""
         #storage_class = "STANDARD_IA"
         #ca = "/etc/weed/store-ca.crt"
+        # A folder within the bucket. Changing it does not move the objects.
+        #folder = "site-a"
+        # For a store that announces an expiry although its rules delete only noncurrent versions.
+        #ignore_expiry = true
 
         # Tokens for uploads and deletes. Use the same values on every server.
         [jwt.signing]

@@ -12,19 +12,25 @@ struct BucketSurvey {
 
     struct Row: Sendable {
         let folder: ObjectFolder
+        /// The beginning of the keys in the bucket.
+        let key: String
         var objects = 0
         var bytes: UInt64 = 0
         var state = State.unlisted
+        /// Whether the leader must give up resuming the upload before its objects are deleted.
+        var isResumable = false
     }
 
     private static let parallelDeletes = 16
+    private static let patience = Duration.seconds(120)
 
     private let masters: MasterList
     private let client: S3Client
 
     init(_ masters: MasterList) throws {
         self.masters = masters
-        client = try TierSettings.reloadingClient()
+        client = S3Client(
+            like: try TierSettings.reloadingClient(), JobPatience(Self.patience) { false })
         guard client.isConfigured else {
             throw CommandFailure.state(
                 "this command reaches the bucket by itself, but \(ObjectError.unconfigured), or use -config_dir"
@@ -37,7 +43,8 @@ struct BucketSurvey {
         var found: [ObjectFolder: Row] = [:]
         try list(prefix: ObjectFolder.root) { object in
             guard let folder = ObjectFolder.parse(object.key)?.folder else { return }
-            found[folder, default: Row(folder: folder)].objects += 1
+            found[folder, default: Row(folder: folder, key: client.folder + folder.prefix)]
+                .objects += 1
             found[folder]?.bytes &+= object.size
         }
         return try judge(
@@ -64,12 +71,27 @@ struct BucketSurvey {
                     retriesUnreachable: true
                 ).volumes.first
                 let name = Encoding.name(of: folder.encoding)
-                rows[index].state =
-                    volume?.usedEncodings?.contains(name) == true
-                    ? .used
-                    : volume?.retiredEncodings?.contains(name) == true ? .retired : .unlisted
+                rows[index].isResumable = volume?.resumableEncoding == name && volume?.job == nil
+                if rows[index].isResumable {
+                    rows[index].state = .retired
+                } else if volume?.usedEncodings?.contains(name) == true {
+                    rows[index].state = .used
+                } else {
+                    rows[index].state =
+                        volume?.retiredEncodings?.contains(name) == true ? .retired : .unlisted
+                }
             }
             return rows
+        }
+    }
+
+    private func discardUpload(of id: VolumeID) throws {
+        try AdminSession.with(masters) { cluster async throws(CommandFailure) in
+            do throws(JobFailure) {
+                _ = try await cluster.perform(.discardUpload, id)
+            } catch {
+                throw CommandFailure("volume \(id): its unfinished upload was kept: \(error.text)")
+            }
         }
     }
 
@@ -79,7 +101,12 @@ struct BucketSurvey {
         try list(prefix: row.folder.prefix) {
             if ObjectFolder.parse($0.key)?.folder == row.folder { keys.append($0.key) }
         }
-        guard try judge([row])[0].state == .retired else { return false }
+        var current = try judge([row])[0]
+        if current.isResumable {
+            try discardUpload(of: row.folder.volume)
+            current = try judge([row])[0]
+        }
+        guard current.state == .retired, !current.isResumable else { return false }
         // The first parts go first, so that what an interruption leaves is plainly incomplete.
         keys.sort()
         for batch in keys.batches(of: Self.parallelDeletes) {

@@ -37,7 +37,7 @@ enum TierCommand {
             var table = TextTable("VOLUME#", "KEY", "OBJECTS#", "SIZE#", "STATE")
             for row in rows {
                 table.add(
-                    "\(row.folder.volume)", row.folder.prefix, "\(row.objects)",
+                    "\(row.folder.volume)", row.key, "\(row.objects)",
                     Quantity.size(row.bytes), row.state.rawValue)
             }
             Terminal.out(table.text)
@@ -66,7 +66,7 @@ enum TierCommand {
 
         func preview(_ preview: Preview) throws {
             for row in try BucketSurvey(admin.masters).rows() where row.state == .retired {
-                preview.add(row.folder.prefix, volume: row.folder.volume) {
+                preview.add(row.key, volume: row.folder.volume) {
                     "would be deleted: \(amount([row]))"
                 }
             }
@@ -86,7 +86,7 @@ enum TierCommand {
             }
             for row in retired where try survey.delete(row) {
                 deleted.append(row)
-                if admin.format == .text { Terminal.out("\(row.folder.prefix): deleted") }
+                if admin.format == .text { Terminal.out("\(row.key): deleted") }
             }
             if !unlisted.isEmpty {
                 Terminal.error(
@@ -108,7 +108,7 @@ enum TierCommand {
             for row in rows {
                 list.object {
                     $0.field("volume", row.folder.volume)
-                    $0.field("key", row.folder.prefix)
+                    $0.field("key", row.key)
                     $0.field("objects", row.objects)
                     $0.field("bytes", row.bytes)
                     $0.field("state", row.state.rawValue)

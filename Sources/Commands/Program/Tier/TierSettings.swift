@@ -1,3 +1,4 @@
+import FoundationEssentials
 import ClusterClient
 import CommandSupport
 import Model
@@ -11,7 +12,9 @@ import Sockets
 enum TierSettings {
     static let names = [
         "url", "region", "access_key", "secret_key", "session_token", "storage_class", "ca",
+        "folder", "ignore_expiry",
     ].map { "tier.\($0)" }
+    private static let folderLimit = 512
 
     /// Returns the settings, or `nil` if there are none.
     ///
@@ -40,13 +43,23 @@ enum TierSettings {
         guard let url = BucketURL(try required("tier.url")) else {
             throw settings.error(
                 "tier.url",
-                "must be like https://bucket.host or https://host:9000/bucket, without keys or a folder"
+                "must be like https://bucket.host or https://host:9000/bucket, without keys; a folder belongs in tier.folder"
             )
         }
         let signer = try Signer(
             region: word("tier.region") ?? "us-east-1", accessKey: required("tier.access_key"),
             secretKey: required("tier.secret_key"), sessionToken: word("tier.session_token"))
         let storageClass = try word("tier.storage_class")
+        let folders = try word("tier.folder")?.split(separator: "/" as Character) ?? []
+        guard folders.joined(separator: "/").count <= folderLimit,
+            folders.allSatisfy({ $0.utf8.allSatisfy(\.isUnreserved) && $0 != "." && $0 != ".." })
+        else {
+            throw settings.error(
+                "tier.folder",
+                "must be like site-a/cold, with at most \(folderLimit) letters, digits and / - _ . ~"
+            )
+        }
+        let ignoresExpiry = try settings.flag("tier.ignore_expiry") ?? false
         guard url.isSecure || settings["tier.ca"] == nil else {
             throw settings.error("tier.ca", "needs a tier.url with https")
         }
@@ -54,8 +67,12 @@ enum TierSettings {
             let authorities = try settings["tier.ca"].map {
                 PEMFile(name: $0, bytes: Array(try SettingsText.read($0).utf8))
             }
-            return try S3Settings(
-                url: url, signer: signer, storageClass: storageClass, authorities: authorities)
+            var result = try S3Settings(
+                url: url, signer: signer, storageClass: storageClass, authorities: authorities,
+                environment: ProcessInfo.processInfo.environment)
+            result.folder = folders.map { "\($0)/" }.joined()
+            result.ignoresExpiry = ignoresExpiry
+            return result
         } catch {
             throw settings.error("tier.ca", "cannot be used: \(error)")
         }

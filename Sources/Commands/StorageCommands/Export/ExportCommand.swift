@@ -145,6 +145,11 @@ struct ExportCommand: Previewable {
         let result: Exporter.Output
         switch target {
         case .listing(let format):
+            if (source as? ClusterSource)?.hasTiered == true {
+                Terminal.error(
+                    "weed: this listing downloads tiered volumes whole; `weed volume files` does not"
+                )
+            }
             filter.includesDeleted = includesDeleted
             result = .listing(ExportListing(format))
         case .tar: result = .files(try TarTarget(output), format, decompresses: gzip == .unpack)

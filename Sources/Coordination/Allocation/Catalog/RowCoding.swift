@@ -63,8 +63,11 @@ struct RowWriter {
         put(byte: encodings.domain.rawValue)
         if let replication = encodings.plainReplication { put(byte: replication.stored) }
         if let time = encodings.decodedAt { put(time) }
-        put(UInt64(encodings.listed.count))
-        for entry in encodings.listed {
+        // A resumable upload is stored as pending and retired at once, which release 0.5 just retires.
+        var entries = encodings.listed
+        if let upload = encodings.resumable { entries.append(.init(upload, isReady: false)) }
+        put(UInt64(entries.count))
+        for entry in entries {
             let description = entry.encoding.bytes
             put(byte: entry.isReady ? 1 : 0)
             put(UInt64(description.count))
@@ -269,6 +272,11 @@ struct RowReader {
             encodings.listed.append(VolumeEncodings.Entry(encoding, isReady: state == 1))
         }
         for _ in 0..<(try count()) { encodings.retired.append(try number()) }
+        if let last = encodings.listed.last, !last.isReady,
+            encodings.retired.contains(last.encoding.id)
+        {
+            encodings.resumable = encodings.listed.removeLast().encoding
+        }
         guard !encodings.isEmpty else { throw .invalidRow(at: position) }
         return encodings
     }

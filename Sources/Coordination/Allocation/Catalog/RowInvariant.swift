@@ -16,6 +16,7 @@ package enum RowInvariant: String, Sendable, CaseIterable {
     case membersFitMode = "an established volume has members, and in single mode exactly one"
     case unequalMembersAreCompatible = "members that may differ are in compatibility mode"
     case retiredIsNotListed = "a retired encoding is not listed"
+    case resumableIsRetired = "a resumable upload is retired"
 
     /// Returns the first rule that replacing `old` with `new` would break.
     ///
@@ -50,6 +51,8 @@ package enum RowInvariant: String, Sendable, CaseIterable {
             return new.stage != .established || (new.mode == .single ? count == 1 : count > 0)
         case .unequalMembersAreCompatible:
             return new.mode == .compatibility || (new.stage != .adopting && !new.hasDiverged)
+        case .resumableIsRetired:
+            return new.encodings.resumable.map { new.encodings.retired.contains($0.id) } ?? true
         case .retiredIsNotListed:
             return new.encodings.retired.allSatisfy { new.encodings[$0] == nil }
         }

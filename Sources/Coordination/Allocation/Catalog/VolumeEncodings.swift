@@ -16,13 +16,17 @@ package struct VolumeEncodings: Sendable, Hashable {
         }
     }
 
-    /// The maximum number of ``listed`` encodings, and also of ``retired`` ones.
+    /// The maximum number of ``listed`` encodings.
     package static let limit = 8
+    /// The maximum number of ``retired`` encodings, whose objects may wait years for a prune.
+    package static let retiredLimit = 256
 
     /// The encodings whose shards are kept, oldest first.
     package var listed: [Entry] = []
     /// The encodings whose shards are deleted wherever they appear, oldest first.
     package var retired: [EncodingID] = []
+    /// The retired upload that another attempt may list again, and that must not be pruned until this is `nil`.
+    package var resumable: Encoding?
     /// The replication setting that a decode restores; `nil` until an encode has raised it.
     package var plainReplication: ReplicaPlacement?
     package var domain = FailureDomain.server
@@ -54,12 +58,22 @@ package struct VolumeEncodings: Sendable, Hashable {
         } else if listed.count < VolumeEncodings.limit {
             listed.append(entry)
             retired.removeAll { $0 == encoding.id }
+            resumable = nil
         }
     }
 
     package mutating func retire(_ ids: [EncodingID]) {
+        let upload = lastUpload
         listed.removeAll { ids.contains($0.encoding.id) }
-        retired = (retired.filter { !ids.contains($0) } + ids).suffix(VolumeEncodings.limit)
+        retired = (retired.filter { !ids.contains($0) } + ids).suffix(VolumeEncodings.retiredLimit)
+        let hasOtherUpload = listed.contains { $0.encoding.kind == .objects }
+        resumable = upload.flatMap { retired.contains($0.id) && !hasOtherUpload ? $0 : nil }
+    }
+
+    /// The newest encoding in objects that has a checksum, and of which no prune can have deleted a part.
+    package var lastUpload: Encoding? {
+        listed.last { $0.encoding.kind == .objects && $0.encoding.isComplete }?.encoding
+            ?? resumable
     }
 
     /// Forgets all encodings, so that no shard is deleted on the word of an outdated row.
@@ -68,5 +82,6 @@ package struct VolumeEncodings: Sendable, Hashable {
     package mutating func forget() {
         listed = []
         retired = []
+        resumable = nil
     }
 }

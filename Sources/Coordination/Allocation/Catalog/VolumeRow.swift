@@ -222,6 +222,7 @@ extension VolumeRow {
         resumption = nil
         endEpoch()
         encodings.retire(encodings.listed.map(\.encoding.id))
+        encodings.resumable = nil
         for directory in others where self[directory] != .member { self[directory] = .redundant }
     }
 }

@@ -7,6 +7,8 @@ import ReplicaControl
 /// An ``Encoding`` describes either kind of base. A base in the object store has `nil` for its
 /// `shards`, and its encoding has no `ratio`.
 struct BaseRun: Sendable {
+    private static let verificationPatience = Duration.seconds(30)
+
     let job: JobRun
     private var id: VolumeID { job.id }
 
@@ -20,21 +22,29 @@ struct BaseRun: Sendable {
         return Base(entry.encoding, in: set)
     }
 
-    /// Lists a new encoding as pending in the catalog, and has the member in `directory` write its
-    /// base.
-    ///
-    /// With a `ratio` the base is written as shards, and without one as objects.
-    func write(
-        from directory: DirectoryID, _ ratio: ShardRatio? = nil, _ domain: FailureDomain? = nil,
-        to targets: [ShardTarget] = []
-    ) async throws(StepError) -> Encoding {
+    /// Returns the member in `directory`, once all members are in service.
+    func awaitSource(in directory: DirectoryID) async throws(StepError) -> (
+        ReplicaSet, ObservedReplica, OpenID
+    ) {
         let set = try await job.awaitActiveMembers()
         guard let source = set.members.first(where: { $0.directory == directory }),
             let openID = source.status?.openID
         else { throw StepError(.stale, "the members of volume \(id) have changed") }
-        let pending = job.environment.newEncoding(ratio)
+        return (set, source, openID)
+    }
+
+    /// Lists an encoding as pending in the catalog, and has the member in `directory` write its base.
+    func write(
+        _ pending: Encoding, from directory: DirectoryID, _ domain: FailureDomain? = nil,
+        to targets: [ShardTarget] = [], isResumed: Bool = false
+    ) async throws(StepError) -> Encoding {
+        let (set, source, openID) = try await awaitSource(in: directory)
         try await job.update { row throws(StepError) in
-            row.encodings.list(pending, isReady: false)
+            // A prune may be deleting the objects of an upload that has been given up.
+            guard !isResumed || row.encodings.lastUpload == pending else {
+                throw StepError(.stale, "the last upload of volume \(id) was discarded: try again")
+            }
+            if row.encodings[pending.id] == nil { row.encodings.list(pending, isReady: false) }
             row.encodings.domain = domain ?? row.encodings.domain
             // `list` does nothing if the list is full, so the new entry may be missing.
             guard row.stage == .established, row.encodings[pending.id] != nil else {
@@ -47,7 +57,7 @@ struct BaseRun: Sendable {
         guard
             let encoding = try await ShardRun(job).perform(.write(write), on: source.server)
                 .encoding,
-            encoding.id == pending.id, encoding.ratio == ratio, encoding.isComplete
+            encoding.id == pending.id, encoding.ratio == pending.ratio, encoding.isComplete
         else {
             throw StepError(.failed, "\(source.server.url) did not describe what it has written")
         }
@@ -89,9 +99,13 @@ struct BaseRun: Sendable {
 
     /// Throws unless each of the members finds all objects of the encoding in its bucket.
     func find(_ encoding: Encoding, on members: [ObservedReplica]) async throws(StepError) {
+        // A verification loses no work by failing, and an operator is waiting for its verdict.
+        let patience = job.job.kind == .verify ? Self.verificationPatience : JobPatience.usualLimit
         let results = await members.inParallel { member throws(StepError) in
             try await ShardRun(job).perform(
-                .findObjects(id, encoding, member.status?.openID ?? 0), on: member.server)
+                .findObjects(
+                    id, encoding, member.status?.openID ?? 0,
+                    patienceSeconds: UInt32(patience.components.seconds)), on: member.server)
         }
         for case (let member, .failure(let error)) in zip(members, results) {
             throw StepError(

@@ -26,6 +26,8 @@ package enum ErasureStep: Sendable, Hashable {
 
     /// Lists a new encoding as pending, and has a full member write its shards.
     case write(from: DirectoryID, ShardRatio, FailureDomain, [ShardTarget])
+    /// Looks for a member that can resume the last upload; the job then compacts nothing.
+    case findUpload(among: [DirectoryID])
     /// Lists a new encoding as pending, and has a member upload its data file.
     case upload(from: DirectoryID)
     /// Verifies the shards or objects that this job has written, and lists their encoding as ready.
@@ -51,7 +53,7 @@ package enum ErasureStep: Sendable, Hashable {
     var name: String {
         switch self {
         case .write: "writeShards"
-        case .upload: "upload"
+        case .findUpload, .upload: "upload"
         case .confirm, .verify, .scrub, .findObjects: "verifyShards"
         case .rebase: "rebase"
         case .rebuild: "rebuildShards"

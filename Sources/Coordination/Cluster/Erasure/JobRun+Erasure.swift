@@ -13,8 +13,11 @@ extension JobRun {
         let shards = ShardRun(self)
         switch step {
         case .write(let source, let ratio, let domain, let targets):
-            written = try await base.write(from: source, ratio, domain, to: targets)
-        case .upload(let source): written = try await base.write(from: source)
+            written = try await base.write(
+                environment.newEncoding(ratio), from: source, domain, to: targets)
+        case .findUpload(let members): resumed = try await UploadRun(job: self).find(among: members)
+        case .upload(let source):
+            written = try await UploadRun(job: self).run(from: source, resuming: resumed)
         case .confirm: try await base.confirm(writtenEncoding)
         case .verify(let id):
             try await base.requireIntact(base.ready(id, in: currentReplicas()).encoding)
@@ -25,6 +28,7 @@ extension JobRun {
                 try await base.find(objects, on: [replica])
             }
         case .scrub: try await base.scrub()
+        case .rebase(_, .full) where resumed != nil: break
         case .rebase(let member, .full(let acceptsLoss)):
             try await Rebasing(job: self, directory: member, target: nil, acceptsLoss: acceptsLoss)
                 .run()

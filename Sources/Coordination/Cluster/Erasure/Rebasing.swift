@@ -34,7 +34,8 @@ struct Rebasing {
         if let target {
             guard member.base?.id != target else { return }
             let base = try BaseRun(job).ready(target, in: set)
-            guard base.isComplete else {
+            // The member checks objects itself, and waits for a store that another member has found busy.
+            guard base.shards == nil ? !base.isDoubtful : base.isComplete else {
                 throw StepError(
                     .failed,
                     base.fault?.reason.description

@@ -53,6 +53,8 @@ package enum JobRequest: Sendable, Hashable {
     case tier
     /// Deletes the shards that neither the catalog nor a replica names.
     case discardShards
+    /// Gives up resuming a failed upload, so that its objects can be pruned.
+    case discardUpload
 }
 
 /// The condition under which a replica may be deleted.

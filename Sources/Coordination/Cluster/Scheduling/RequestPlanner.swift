@@ -7,7 +7,7 @@ extension JobRequest {
 
     fileprivate var appliesToDeletedVolume: Bool {
         switch self {
-        case .discardShards, .delete, .deleteInCollection, .remove, .accept: true
+        case .discardShards, .discardUpload, .delete, .deleteInCollection, .remove, .accept: true
         case .create, .move, .changeDiskType, .repair, .setReplication, .join, .discard, .merge,
             .forget, .vacuum, .audit, .encode, .decode, .verifyShards, .tier:
             false
@@ -21,7 +21,7 @@ extension JobRequest {
         case .repair: .repair
         case .setReplication: .replication
         case .join: .join
-        case .remove, .discard, .discardShards: .remove
+        case .remove, .discard, .discardShards, .discardUpload: .remove
         case .delete, .deleteInCollection: .delete
         case .merge: .merge
         case .accept: .accept
@@ -107,6 +107,7 @@ struct RequestPlanner<Map: ClusterMap> {
         case .decode(let force):
             return try DecodingPlanner(planner: planner, set: set).decode(force: force)
         case .tier: return try TierPlanner(planner: planner, set: set).tier()
+        case .discardUpload: return TierPlanner(planner: planner, set: set).discardUpload()
         case .verifyShards:
             return Job(.verify, set, set.isEncoded ? [.erasure(.scrub)] : [], load: .scan)
         case .repair where set.isEncoded: return try encodings.repair()

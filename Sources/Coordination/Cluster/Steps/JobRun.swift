@@ -31,6 +31,8 @@ struct JobRun: Sendable {
     /// The encoding that this job has written, and those whose shards it has verified.
     var written: Encoding?
     var verifiedEncodings: [EncodingID] = []
+    /// The earlier upload that this job continues.
+    var resumed: UploadRun.Resumption?
     /// The SeaweedFS shards that this job has frozen.
     var frozen: [ObservedShard] = []
     /// The job's steps, including those that were planned while it ran.

@@ -546,6 +546,7 @@ struct Reconfiguration: Sendable {
             }
             if let domain = change.domain { row.encodings.domain = domain }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
+            if change.transition == .toPlain { row.encodings.resumable = nil }
             row.resume(with: digest)
             row.commitMembers(
                 directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,

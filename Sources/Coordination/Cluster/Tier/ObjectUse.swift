@@ -11,6 +11,8 @@ package struct ObjectUse: Sendable {
     package let retired: [EncodingID]
     /// The encodings that the catalog or a replica knows of, and whose objects must stay.
     package let used: [EncodingID]
+    /// The one of ``used`` that only a later attempt needs, and that ``JobRequest/discardUpload`` retires.
+    package let resumable: EncodingID?
 
     package init(_ volume: VolumeHealth, _ conditions: Conditions) {
         let set = volume.set
@@ -19,9 +21,11 @@ package struct ObjectUse: Sendable {
         // A leader with an incomplete or outdated view retires nothing.
         let isCertain =
             !conditions.isWarmingUp && !set.isProvisional && !ReplicaEvidence(set).isCatalogOutdated
-        let retired =
+        let obsolete =
             isCertain ? set.obsoleteEncodings(volume.note).filter { !open.contains($0) } : []
+        let retired = obsolete.filter { $0 != encodings.resumable?.id }
         self.retired = retired
+        resumable = obsolete.first { $0 == encodings.resumable?.id }
         used = Set(encodings.listed.map(\.encoding.id) + encodings.retired + open).subtracting(
             retired
         ).sorted()

@@ -27,8 +27,13 @@ struct TierPlanner<Map: ClusterMap> {
 
         let rebased =
             [source.directory] + members.map(\.directory).filter { $0 != source.directory }
-        var steps: [ErasureStep] =
-            compacts ? [.rebase(source.directory, .full(acceptsLoss: false))] : []
+        let resuming = rebased.filter { directory in
+            members.contains {
+                $0.directory == directory && mayResume($0, insteadOfCompacting: compacts)
+            }
+        }
+        var steps: [ErasureStep] = resuming.isEmpty ? [] : [.findUpload(among: resuming)]
+        if compacts { steps.append(.rebase(source.directory, .full(acceptsLoss: false))) }
         steps +=
             [.upload(from: source.directory), .confirm] + rebased.map { .rebase($0, .written) }
         var job = Job(
@@ -42,6 +47,23 @@ struct TierPlanner<Map: ClusterMap> {
                 "its deleted files are uploaded too, because no disk has room to compact it"
         }
         return job
+    }
+
+    /// Returns whether the member has changed so little that the last upload is worth resuming.
+    ///
+    /// Its later files would stay on the disks, and its deleted ones in the bucket.
+    private func mayResume(_ member: ObservedReplica, insteadOfCompacting: Bool) -> Bool {
+        guard member.server.supports(.resumedUploads),
+            let size = set.row.encodings.lastUpload?.baseSize
+        else { return false }
+        let added = member.info.size - min(size, member.info.size)
+        return max(added, insteadOfCompacting ? member.info.deletedByteCount : 0)
+            <= max(size / 10, 64 << 10)
+    }
+
+    func discardUpload() -> Job {
+        var row = set.row
+        return Job(.remove, set, row.encodings.resumable.take() == nil ? [] : [.record(.put(row))])
     }
 
     /// The number of deleted bytes that a thin replica reports even if nothing was deleted.

@@ -10,14 +10,26 @@ import Locks
 struct ObjectBase: BaseSource {
     let encoding: Encoding
     let folder: ObjectFolder
-    private let store: any ObjectStore
+    private var store: any ObjectStore
+    private var isForJob = false
+    private let sampler: ObjectSampler
 
-    init(_ encoding: Encoding, of volume: VolumeID, in store: any ObjectStore) {
+    init(_ encoding: Encoding, of volume: VolumeID, in store: any ObjectStore, firstTurn: UInt64) {
         precondition(
             encoding.kind == .objects && encoding.isComplete, "the encoding describes no objects")
         self.encoding = encoding
         self.store = store
         folder = ObjectFolder(volume: volume, encoding: encoding.id)
+        sampler = ObjectSampler(encoding, in: folder, firstTurn: firstTurn)
+    }
+
+    var warning: String? { sampler.warning }
+
+    func waiting(_ patience: JobPatience) -> any BaseSource {
+        var base = self
+        base.store = store.waiting(patience)
+        base.isForJob = true
+        return base
     }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(BaseError) {
@@ -28,42 +40,18 @@ struct ObjectBase: BaseSource {
             let key = folder.key(ofPart: part)
             let count = min(buffer.count - done, Int(encoding.pageSize) - Int(start))
             do {
-                try unsafe store.read(
+                let facts = try unsafe store.read(
                     key, at: start, into: .init(rebasing: buffer[done..<done + count]))
+                sampler.note(facts, of: part)
             } catch {
-                throw error.kind == .missing
-                    ? .missing("object \(key): \(error)") : .unreachable(error.description)
+                throw BaseError(error, of: key)
             }
             done += count
         }
     }
 
-    /// Checks by a listing that every part exists and has the right size; it downloads nothing.
     func verify(isCancelled: () -> Bool) throws(BaseError) {
-        var lacking = Set(0..<encoding.partCount)
-        var isArchived = false
-        do {
-            try store.list(prefix: folder.prefix) { object in
-                guard let (place, part) = ObjectFolder.parse(object.key), place == folder,
-                    part < encoding.partCount
-                else { return }
-                if object.size == encoding.range(ofPart: part).count { lacking.remove(part) }
-                if object.isArchived { isArchived = true }
-            }
-        } catch {
-            throw .unreachable(error.description)
-        }
-        if let first = lacking.min() {
-            throw .missing(
-                "object \(folder.key(ofPart: first)) is missing or has another size"
-                    + (lacking.count > 1
-                        ? ", like \(lacking.count - 1) more of the \(encoding.partCount)" : ""))
-        }
-        if isArchived {
-            throw .unreachable(
-                "objects in \(folder.prefix) are archived: move them to a class that can be read at once"
-            )
-        }
+        try sampler.check(in: store, isForJob: isForJob, isCancelled: isCancelled)
     }
 
     /// Returns a source that also verifies the whole base; objects have a checksum instead of

@@ -1,15 +1,21 @@
+import Locks
 import Model
 import Needles
-import Platform
 import ReplicaControl
-import Locks
 
 /// Uploads a replica's data file to the object store, cut into parts that are ordinary objects.
+///
+/// An encoding has the checksum of its base before the first part is sent. All attempts at it
+/// therefore write the same bytes, and each can use what the others have left.
 package final class ObjectWriter: Sendable {
+    /// The number of unfinished uploads whose checksums are kept; others are computed again.
+    private static let planLimit = 1024
+
     private let partBytes: UInt32
     /// The number of parts that are in memory and under way at a time.
     private let lanes: Int
-    /// The encodings whose upload this process has begun.
+    private let plans = Mutex<[VolumeID: UploadPlan]>([:])
+    /// The encodings without a checksum, as a leader of release 0.5 sends them, whose upload has begun.
     ///
     /// They need not be stored: a request from before a restart names an old open id, and is
     /// refused for that.
@@ -20,81 +26,70 @@ package final class ObjectWriter: Sendable {
         self.lanes = lanes
     }
 
-    /// Uploads the replica as it is now, and returns the complete encoding.
+    /// Completes an encoding from the replica as it is now, or checks that a complete one is its beginning.
+    ///
+    /// Returns `nil` if the replica has other bytes.
+    func describe(
+        _ volume: Volume, openedAs openID: OpenID, as encoding: Encoding,
+        for store: any ObjectStore, _ progress: ShardProgress
+    ) throws -> Encoding? {
+        // A listing shows wrong settings before the whole replica is read.
+        let folder = ObjectFolder(volume: volume.id, encoding: encoding.id)
+        try store.waiting(JobPatience { progress.isCancelled }).list(prefix: folder.prefix) { _ in }
+        return try plan(encoding, from: volume, openID, progress)?.plan.encoding
+    }
+
+    /// Stores the parts that the bucket lacks, and returns the complete encoding.
     func upload(
-        _ volume: Volume, as pending: Encoding, to store: any ObjectStore, _ progress: ShardProgress
+        _ volume: Volume, openedAs openID: OpenID, as encoding: Encoding, to store: any ObjectStore,
+        _ progress: ShardProgress
     ) throws -> Encoding {
-        let folder = ObjectFolder(volume: volume.id, encoding: pending.id)
+        let folder = ObjectFolder(volume: volume.id, encoding: encoding.id)
         // A duplicate request could find a longer data file, and must not replace any part.
-        guard begun.withLock({ $0.insert(pending.id).inserted }) else {
+        guard encoding.isComplete || begun.withLock({ $0.insert(encoding.id).inserted }) else {
             throw StepError(.stale, "\(folder.prefix) was written by an earlier request")
         }
-        // A listing fails quickly on wrong settings, whereas an upload is retried for minutes.
-        try store.list(prefix: folder.prefix) { _ in }
+        do {
+            guard let (plan, snapshot) = try plan(encoding, from: volume, openID, progress) else {
+                throw UploadPlan.Outdated()
+            }
+            try ObjectUpload(plan, of: snapshot, into: folder, of: store, progress).run(
+                lanes: lanes)
+            plans.withLock { $0[volume.id] = nil }
+            return plan.encoding
+        } catch is UploadPlan.Outdated {
+            plans.withLock { $0[volume.id] = nil }
+            throw StepError(
+                .stale, "volume \(volume.id) was rewritten during its upload: try again")
+        }
+    }
 
+    private func plan(
+        _ wanted: Encoding, from volume: Volume, _ openID: OpenID, _ progress: ShardProgress
+    ) throws -> (plan: UploadPlan, snapshot: DataSnapshot)? {
         let snapshot = try volume.snapshotForBase(acceptsThin: true)
-        var encoding = pending
-        encoding.baseSize = (snapshot.length + 7) / 8 * 8
-        encoding.pageSize = partBytes
+        if let known = plans.withLock({ $0[volume.id] }), known.encoding == wanted,
+            known.source == (openID, snapshot.revision)
+        {
+            return (known, snapshot)
+        }
+        let size = (snapshot.length + 7) / 8 * 8
+        var encoding = wanted
+        if !wanted.isComplete {
+            encoding.baseSize = size
+            encoding.pageSize = partBytes
+        }
+        guard encoding.baseSize <= size, encoding.pageSize == partBytes else { return nil }
         guard encoding.partCount <= ObjectFolder.partLimit else {
             throw StepError(
                 .refused, "volume \(volume.id) is too large for \(ObjectFolder.partLimit) objects")
         }
-        encoding.checksums = [try send(snapshot, as: encoding, into: folder, of: store, progress)]
-        return encoding
-    }
-
-    /// Uploads all parts, and returns the checksum of their bytes.
-    private func send(
-        _ snapshot: DataSnapshot, as encoding: Encoding, into folder: ObjectFolder,
-        of store: any ObjectStore, _ progress: ShardProgress
-    ) throws -> UInt32 {
-        var checksum = UInt32(0)
-        var calls = [BackgroundCall<Result<Void, any Error>>]()
-        let isOver = Atomic(false)
-        defer {
-            isOver.store(true, ordering: .relaxed)
-            for call in calls { _ = try? call.wait() }
+        let plan = try UploadPlan(encoding, reading: snapshot, openedAs: openID, progress)
+        guard !wanted.isComplete || plan.encoding == wanted else { return nil }
+        plans.withLock { plans in
+            if plans.count >= Self.planLimit { plans = [:] }
+            plans[volume.id] = plan
         }
-        for part in 0..<encoding.partCount {
-            // The first part is sent alone to test the bucket. So is the last, whose presence then
-            // shows that the folder is complete.
-            let isAlone = lanes == 1 || part == 0 || part == encoding.partCount - 1
-            while calls.count >= (isAlone ? 1 : lanes) { try calls.removeFirst().wait().get() }
-            let key = folder.key(ofPart: part)
-            let range = encoding.range(ofPart: part)
-            let bytes = try unsafe [UInt8](unsafeUninitializedCapacity: range.count) {
-                buffer, count in
-                try unsafe snapshot.read(
-                    into: .init(start: buffer.baseAddress, count: range.count), at: range.lowerBound
-                )
-                count = range.count
-            }
-            checksum = unsafe CRC32C.checksum(bytes.span.bytes, continuing: checksum)
-            @Sendable func put() throws {
-                try store.put(key, bytes) {
-                    isOver.load(ordering: .relaxed) || progress.isCancelled
-                }
-            }
-            if isAlone {
-                try put()
-            } else {
-                calls.append(BackgroundCall(name: "upload") { Result(catching: put) })
-            }
-            if part == 0 { try probe(key, in: store) }
-            try progress.advance(to: range.upperBound)
-        }
-        return checksum
-    }
-
-    /// Reads from the first part, to notice an archive class or a write-only key before the rest is
-    /// uploaded.
-    private func probe(_ key: String, in store: any ObjectStore) throws(StepError) {
-        var bytes = [UInt8](repeating: 0, count: 8)
-        do {
-            try unsafe bytes.withUnsafeMutableBytes { try unsafe store.read(key, at: 0, into: $0) }
-        } catch {
-            throw StepError(.failed, "the first uploaded object cannot be read: \(error)")
-        }
+        return (plan, snapshot)
     }
 }

@@ -138,7 +138,7 @@ package final class UnconvertedHost: Sendable {
         case .extract(let extraction): extraction.encoding.kind == .seaweedFS
         case .verify(let id), .remove(let id, _):
             find(id.volume)?.shards.freeze?.encoding == id.encoding
-        case .write, .locate, .findObjects: false
+        case .write, .locate, .findObjects, .describeUpload: false
         }
     }
 
@@ -173,7 +173,7 @@ package final class UnconvertedHost: Sendable {
                 throw StepError(.stale, "\(id) has been reopened")
             }
             try remove([id.number], of: shards)
-        case .verify, .write, .locate, .findObjects:
+        case .verify, .write, .locate, .findObjects, .describeUpload:
             throw StepError(.refused, "SeaweedFS's shards can only be converted or removed")
         }
         return reply

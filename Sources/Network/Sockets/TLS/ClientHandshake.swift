@@ -19,7 +19,7 @@ extension Loop {
 
 extension TLSEndpoint {
     /// Starts TLS on an outgoing connection if this endpoint's policy requires it.
-    func secure(
+    package func secure(
         _ connection: Connection, host: String, within limit: Duration,
         _ then: @escaping (Result<Connection, SocketError>) -> Void
     ) {

@@ -56,6 +56,8 @@ public struct TLSOptions: Sendable, Equatable {
     public var cipherSuites: [String] = []
     /// The advice to include in the error when a client finds that the server does not use TLS.
     package var plaintextRemedy: String?
+    /// The advice for a peer's certificate that is not trusted, if the usual settings do not apply.
+    package var trustRemedy: String?
 
     /// Options with the default versions and ciphers, and no restriction of names.
     public init(side: Side, identity: TLSIdentity?, trust: Trust) {

@@ -191,7 +191,8 @@ import Glibc
             fail("the common name of the peer's certificate is not allowed")
         } else if code == SSL_R_CERTIFICATE_VERIFY_FAILED {
             let text = unsafe String(cString: X509_verify_cert_error_string(verdict))
-            let remedy = context.options.trust == .system ? " (https.client.ca is not set)" : ""
+            let usual = context.options.trust == .system ? "https.client.ca is not set" : nil
+            let remedy = (context.options.trustRemedy ?? usual).map { " (\($0))" } ?? ""
             fail("the peer's certificate is not trusted: \(text)" + remedy)
         } else if TLSSession.signsOfPlaintext.contains(code), !isEstablished {
             let remedy = context.options.plaintextRemedy.map { " (\($0))" } ?? ""
@@ -201,7 +202,7 @@ import Glibc
             // finished its handshake. Report it as a handshake failure anyway.
             isEstablished = false
             var remedy = ""
-            if context.options.identity == nil {
+            if context.options.identity == nil, context.options.trustRemedy == nil {
                 remedy = " (none is configured: set https.client.cert and https.client.key)"
             } else if code == SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE,
                 context.options.side == .client

@@ -20,11 +20,12 @@ package enum OperatorRequest: Sendable, Hashable {
     case decode(isForced: Bool)
     case verifyShards
     case discardShards
+    case discardUpload
 
     /// The values of the parameter `kind`.
     package enum Kind: String, Sendable, CaseIterable {
         case repair, replication, migrate, remove, discard, delete, merge, accept, forget
-        case encode, tier, decode, verifyShards, discardShards
+        case encode, tier, decode, verifyShards, discardShards, discardUpload
 
         /// Whether `/vol/job` takes `dryRun` with this kind.
         ///
@@ -33,7 +34,7 @@ package enum OperatorRequest: Sendable, Hashable {
             switch self {
             case .encode, .tier, .decode, .discardShards: true
             case .repair, .replication, .migrate, .remove, .discard, .delete, .merge, .accept,
-                .forget, .verifyShards:
+                .forget, .verifyShards, .discardUpload:
                 false
             }
         }
@@ -74,6 +75,7 @@ package enum OperatorRequest: Sendable, Hashable {
         case .decode(let isForced): query(.decode, ["force": "\(isForced)"])
         case .verifyShards: query(.verifyShards)
         case .discardShards: query(.discardShards)
+        case .discardUpload: query(.discardUpload)
         }
     }
 
@@ -102,6 +104,7 @@ package enum OperatorRequest: Sendable, Hashable {
         case .decode: self = .decode(isForced: try query.flag("force"))
         case .verifyShards: self = .verifyShards
         case .discardShards: self = .discardShards
+        case .discardUpload: self = .discardUpload
         }
     }
 }

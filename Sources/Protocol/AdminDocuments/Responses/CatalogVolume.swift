@@ -83,6 +83,8 @@ package struct CatalogVolume: Sendable, Codable {
     ///
     /// The leader sends both only if the request has `objects=true`.
     package var usedEncodings, retiredEncodings: [String]?
+    /// The one of ``usedEncodings`` that is kept only so that a failed upload can be resumed.
+    package var resumableEncoding: String?
 
     package init(
         volume: VolumeID, collection: String, replication: String, ttl: String, diskType: String,

@@ -8,7 +8,7 @@ extension ShardOperation {
     /// The numbers of the operations on the wire, which must not change.
     private enum Code: UInt32 {
         case write = 1
-        case verify, remove, extract, freeze, locate, findObjects
+        case verify, remove, extract, freeze, locate, findObjects, describeUpload
     }
 
     /// Decodes an operation, and rejects values that this release does not know.
@@ -50,7 +50,11 @@ extension ShardOperation {
         case .freeze: self = .freeze(volume, as: id.encoding)
         case .locate: self = .locate(id)
         case .findObjects:
-            self = .findObjects(id.volume, try known(encoding, "encoding"), message.openID)
+            self = .findObjects(
+                id.volume, try known(encoding, "encoding"), message.openID,
+                patienceSeconds: message.patienceSeconds)
+        case .describeUpload:
+            self = .describeUpload(id.volume, try known(encoding, "encoding"), message.openID)
         }
     }
 
@@ -93,7 +97,13 @@ extension ShardOperation {
         case .locate(let id):
             code = .locate
             message.id = id.message
-        case .findObjects(let id, let encoding, let openID):
+        case .describeUpload(let id, let encoding, let openID):
+            name(VolumeName(collection: "", id: id), encoding.id)
+            code = .describeUpload
+            message.encoding = encoding.bytes
+            message.openID = openID
+        case .findObjects(let id, let encoding, let openID, let seconds):
+            message.patienceSeconds = seconds
             name(VolumeName(collection: "", id: id), encoding.id)
             code = .findObjects
             message.encoding = encoding.bytes

@@ -11,9 +11,11 @@ package enum ProtocolLevel: UInt8, Sendable, Comparable {
     case directories
     /// Release 0.5: the server obeys a ``SiteState``, and takes part in a mirror.
     case sites
+    /// Release 0.6: the server describes an upload to the tier before it begins, and can resume it.
+    case resumedUploads
 
     /// The level of this release.
-    package static let current = ProtocolLevel.sites
+    package static let current = ProtocolLevel.resumedUploads
 
     package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
         one.rawValue < other.rawValue

@@ -8,6 +8,8 @@ package import Model
 package struct ServerCondition: Sendable, Equatable {
     /// The maximum number of ``savedRecords``.
     package static let savedRecordLimit = 1024
+    /// The maximum number of ``tierWarnings``.
+    package static let tierWarningLimit = 3
 
     /// Why data directories accept no new volumes, or cannot serve all of their volumes.
     package var problems: [DirectoryProblem] = []
@@ -28,6 +30,8 @@ package struct ServerCondition: Sendable, Equatable {
     package var clock = ClockStatus()
     /// The volumes of the `.torn-*` and `.displaced-*` files that lie beside no data file, by path.
     package var savedRecords: [String: VolumeID] = [:]
+    /// What endangers some tiered volumes whose objects can still be read.
+    package var tierWarnings: [String] = []
 
     package init() {}
 }

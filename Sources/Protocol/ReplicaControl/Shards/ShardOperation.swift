@@ -20,7 +20,11 @@ package enum ShardOperation: Sendable, Hashable {
     /// Has the server's thin replica ask the leader where the shards of this shard's encoding are.
     case locate(ShardID)
     /// Fails unless the server finds all objects of an encoding; a replica that uses them renews its status.
-    case findObjects(VolumeID, Encoding, OpenID)
+    case findObjects(VolumeID, Encoding, OpenID, patienceSeconds: UInt32)
+    /// Replies with the complete encoding that an upload of the replica would have, and uploads nothing.
+    ///
+    /// If the encoding is complete already, the reply has it only if the replica begins with its bytes.
+    case describeUpload(VolumeID, Encoding, OpenID)
 }
 
 /// Specifies which shards to write, and from what.

@@ -79,6 +79,7 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var usesObjectStore = false
     public var isCertificateExpiring = false
     public var takesPublicUploads = false
+    public var tierWarnings: [String] = []
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -140,6 +141,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1080: try reader.read(&usesObjectStore)
         case 1081: try reader.read(&isCertificateExpiring)
         case 1082: try reader.read(&takesPublicUploads)
+        case 1083: try reader.read(&tierWarnings)
         default: reader.keep()
         }
     }
@@ -201,6 +203,7 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1080, usesObjectStore)
         writer.write(1081, isCertificateExpiring)
         writer.write(1082, takesPublicUploads)
+        writer.write(1083, tierWarnings)
     }
 }
 

@@ -127,6 +127,7 @@ public struct VolumeServerPb_ShardOperation: WireMessage {
     public mutating func clearOpenID() { _openID = nil }
     private var _openID: UInt64?
     public var acceptsLoss = false
+    public var patienceSeconds: UInt32 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -141,6 +142,7 @@ public struct VolumeServerPb_ShardOperation: WireMessage {
         case 8: try reader.read(&targets)
         case 9: try reader.read(&_openID)
         case 10: try reader.read(&acceptsLoss)
+        case 11: try reader.read(&patienceSeconds)
         default: reader.keep()
         }
     }
@@ -155,6 +157,7 @@ public struct VolumeServerPb_ShardOperation: WireMessage {
         writer.write(8, targets)
         writer.write(9, _openID)
         writer.write(10, acceptsLoss)
+        writer.write(11, patienceSeconds)
     }
 }
 

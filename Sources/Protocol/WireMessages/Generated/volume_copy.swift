@@ -418,6 +418,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
     private var _plainSize: UInt64?
     public var datFileID: UInt64 = 0
     public var isThin = false
+    public var objectsID: UInt64 = 0
+    public var objectsSize: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -439,6 +441,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         case 1004: try reader.read(&_plainSize)
         case 1005: try reader.read(&datFileID)
         case 1006: try reader.read(&isThin)
+        case 1007: try reader.read(&objectsID)
+        case 1008: try reader.read(&objectsSize)
         default: reader.keep()
         }
     }
@@ -460,6 +464,8 @@ public struct VolumeServerPb_ReadVolumeFileStatusResponse: WireMessage {
         writer.write(1004, _plainSize)
         writer.write(1005, datFileID)
         writer.write(1006, isThin)
+        writer.write(1007, objectsID)
+        writer.write(1008, objectsSize)
     }
 }
 
@@ -546,6 +552,7 @@ public struct VolumeServerPb_VolumeNeedleStatusRequest: WireMessage {
     public var volumeID: UInt32 = 0
     public var needleID: UInt64 = 0
     public var acceptsLoss = false
+    public var verifiesTiered = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -553,6 +560,7 @@ public struct VolumeServerPb_VolumeNeedleStatusRequest: WireMessage {
         case 1: try reader.read(&volumeID)
         case 2: try reader.read(&needleID)
         case 1001: try reader.read(&acceptsLoss)
+        case 1002: try reader.read(&verifiesTiered)
         default: reader.keep()
         }
     }
@@ -560,6 +568,7 @@ public struct VolumeServerPb_VolumeNeedleStatusRequest: WireMessage {
         writer.write(1, volumeID)
         writer.write(2, needleID)
         writer.write(1001, acceptsLoss)
+        writer.write(1002, verifiesTiered)
     }
 }
 

@@ -4,6 +4,7 @@ import Model
 final class SimulatedBucket {
     enum Fault: CaseIterable {
         case outage, flakiness, changedReads, hiddenObjects, droppedUploads, changedUploads
+        case throttling, refusedReads, interruptedUploads, staleListings, refusedListings
     }
 
     var objects: [String: [UInt8]] = [:]
@@ -11,6 +12,7 @@ final class SimulatedBucket {
     /// What was first uploaded under each key, which a versioned bucket can restore.
     var uploads: [String: [UInt8]] = [:]
     var downloadedBytes = 0
+    var uploadedBytes = 0
     /// When the store last denied having objects of each encoding.
     var denials: [EncodingID: Ticks] = [:]
 
@@ -42,12 +44,19 @@ final class SimulatedBucket {
 /// One server's client of the bucket.
 struct BucketClient: ObjectStore {
     let server: Server
+    /// Calls take no simulated time, so a job's wait shows as a call that throttling does not fail.
+    var waits = false
 
     private var world: World { server.world }
     var location: String? { "bucket" }
     var traffic: ObjectTraffic { ObjectTraffic() }
 
+    var settingsVersion: Int { 0 }
     func close() {}
+
+    func waiting(_ patience: JobPatience) -> any ObjectStore {
+        BucketClient(server: server, waits: world.plant != .impatientJob)
+    }
 
     private func has(_ fault: SimulatedBucket.Fault, _ bucket: SimulatedBucket) -> Bool {
         guard (bucket.faults[fault] ?? 0) > world.now else { return false }
@@ -65,30 +74,38 @@ struct BucketClient: ObjectStore {
 
     private func reach() throws(ObjectError) -> SimulatedBucket {
         guard server.isAlive, let bucket = world.tier?.bucket(of: server.machine),
-            !has(.outage, bucket),
+            !has(.outage, bucket), !has(.throttling, bucket) || waits,
             !has(.flakiness, bucket) || world.chance(80)
         else { throw ObjectError(.unavailable, "no answer") }
         return bucket
     }
 
-    func put(_ key: String, _ bytes: [UInt8], isCancelled: () -> Bool) throws(ObjectError) {
+    func put(_ key: String, _ bytes: [UInt8]) throws(ObjectError) -> ObjectFacts {
         let bucket = try reach()
+        if !key.hasSuffix("/000000"), has(.interruptedUploads, bucket) {
+            throw ObjectError(.refused, "full")
+        }
+        bucket.uploadedBytes += bytes.count
         if bucket.objects[key] != nil, bucket.uploads[key] != bytes {
             world.fail(20, "\(server.name) replaces \(key)")
         }
-        if has(.droppedUploads, bucket), world.chance(50) { return }
+        if has(.droppedUploads, bucket), world.chance(50) { return ObjectFacts() }
         bucket.objects[key] = bytes
         bucket.uploads[key] = bytes
         if has(.changedUploads, bucket) {
             bucket.objects[key]?[world.pick(0...bytes.count - 1)] ^= 4
         }
         _ = try reach()
+        return ObjectFacts()
     }
 
     func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
-        throws(ObjectError)
+        throws(ObjectError) -> ObjectFacts
     {
         let bucket = try reach()
+        if has(.refusedReads, bucket), world.plant != .listingAlone {
+            throw ObjectError(.refused, "denied")
+        }
         guard let object = bucket.objects[key], !hides(key, bucket),
             Int(offset) + buffer.count <= object.count
         else {
@@ -97,11 +114,13 @@ struct BucketClient: ObjectStore {
         unsafe buffer.copyBytes(from: object.dropFirst(Int(offset)).prefix(buffer.count))
         bucket.downloadedBytes += buffer.count
         if has(.changedReads, bucket) { unsafe buffer[world.pick(0...buffer.count - 1)] ^= 4 }
+        return ObjectFacts(size: UInt64(object.count))
     }
 
     func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError) {
         let bucket = try reach()
-        guard !hides(prefix, bucket) else { return }
+        if has(.refusedListings, bucket) { throw ObjectError(.refused, "denied") }
+        guard !hides(prefix, bucket), !has(.staleListings, bucket) else { return }
         for (key, bytes) in bucket.objects where key.hasPrefix(prefix) {
             body(ListedObject(key: key, size: UInt64(bytes.count)))
         }

@@ -48,7 +48,7 @@ final class TierOperator: @unchecked Sendable {
 
     /// Repairs the store, and verifies the volumes that have lost objects.
     ///
-    /// No scrub reads objects, so the operator verifies them instead of waiting for the daily listing.
+    /// No scrub reads objects, so the operator verifies them instead of waiting for the daily check.
     func endFaults() {
         bucket.faults = [:]
         misdirected = nil
@@ -76,6 +76,13 @@ final class TierOperator: @unchecked Sendable {
                 || (world.plant == .unlistedObjects && isUnused)
             {
                 delete(folder)
+            } else if use?.resumable == folder.encoding {
+                // The next prune deletes the objects, once the leader has given them up.
+                if world.plant == .resumableObjects {
+                    delete(folder)
+                } else {
+                    world.submit(.discardUpload, folder.volume)
+                }
             }
         }
     }

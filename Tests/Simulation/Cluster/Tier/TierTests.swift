@@ -51,7 +51,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [SimulatedBucket.Fault.outage, .changedUploads, .changedReads, .hiddenObjects])
+    @Test(arguments: [
+        SimulatedBucket.Fault.outage, .changedUploads, .changedReads, .hiddenObjects, .refusedReads,
+    ])
     func aFaultyStoreGetsNoVolume(_ fault: SimulatedBucket.Fault) {
         play { world, tier, id in
             tier.bucket.faults[fault] = .max
@@ -123,7 +125,84 @@ import Testing
             world.release()
             try world.run(for: 10 * second)
             tier.prune()
+            try world.run(for: second)
+            tier.prune()
             try world.expect(tier.bucket.objects.isEmpty, "an empty bucket")
+        }
+    }
+
+    @Test func jobsOutlastThrottling() {
+        play(catching: [.impatientJob]) { world, tier, id in
+            tier.bucket.faults[.throttling] = .max
+            try world.complete(.tier, for: id)
+            tier.endFaults()
+            try world.run(for: 15 * second)
+            tier.bucket.faults[.throttling] = .max
+            try world.complete(.decode(force: false), for: id)
+        }
+    }
+
+    @Test(arguments: [SimulatedBucket.Fault.interruptedUploads, .changedReads, .changedUploads])
+    func aSecondAttemptReusesTheIntactParts(_ fault: SimulatedBucket.Fault) {
+        play { world, tier, id in
+            tier.bucket.faults[fault] = .max
+            try world.expect(world.perform(.tier, for: id).state == .failed, "a failure")
+            tier.endFaults()
+            let intact = tier.bucket.objects.filter { tier.bucket.uploads[$0] == $1 }.values
+                .joined().count
+            try world.delete(1, in: id, on: 1)
+            for machine in world.machines { machine.stop() }
+            world.elect(after: millisecond)
+            for machine in world.machines { machine.start() }
+            try world.run(for: 10 * second)
+            tier.bucket.uploadedBytes = 0
+            try world.complete(.tier, for: id)
+            try world.expect(tier.bucket.folders.count == 1, "one folder")
+            try world.expect(
+                tier.bucket.uploadedBytes + intact == tier.bucket.objects.values.joined().count,
+                "only the rest")
+        }
+    }
+
+    @Test func attemptsAtAChangingVolumeCanAllBePruned() {
+        play(copies: 1) { world, tier, id in
+            tier.bucket.faults[.refusedReads] = .max
+            for _ in 0..<12 {
+                try world.perform(.tier, for: id)
+                try world.put(0, in: id, on: 0)
+                try world.complete(.vacuum(threshold: 0, isAutomatic: false), for: id)
+            }
+            tier.endFaults()
+            try world.complete(.tier, for: id)
+            try world.run(for: 5 * second)
+            try world.expect(tier.bucket.folders.count == 13, "a folder for each content")
+            tier.prune()
+            try world.expect(tier.bucket.folders.count == 1, "one folder")
+        }
+    }
+
+    @Test func aPrunedUploadIsNotResumed() {
+        play(catching: [.resumableObjects]) { world, tier, id in
+            tier.bucket.faults[.refusedReads] = .max
+            try world.perform(.tier, for: id)
+            tier.endFaults()
+            for _ in 0..<2 {
+                try world.run(for: 5 * second)
+                tier.prune()
+            }
+            try world.complete(.tier, for: id)
+        }
+    }
+
+    @Test func aCheckJudgesByReading() {
+        play(catching: [.listingAlone]) { world, tier, id in
+            try world.complete(.tier, for: id)
+            for fault in [SimulatedBucket.Fault.staleListings, .refusedListings, .refusedReads] {
+                tier.bucket.faults = [fault: .max]
+                let hasFailed = try world.perform(.verifyShards, for: id).state == .failed
+                try world.expect(
+                    hasFailed == (fault == .refusedReads), "the verdict of a read, with \(fault)")
+            }
         }
     }
 

@@ -1,0 +1,46 @@
+import Allocation
+import Model
+import ReplicaControl
+
+/// Executes the steps that begin or resume an upload to the object store.
+struct UploadRun: Sendable {
+    /// An earlier upload, and the member whose data file still begins with its bytes.
+    struct Resumption: Sendable {
+        let encoding: Encoding
+        let source: DirectoryID
+    }
+
+    let job: JobRun
+
+    /// Returns the first of the members that can resume the last upload.
+    func find(among members: [DirectoryID]) async throws(StepError) -> Resumption? {
+        guard let encoding = try job.currentReplicas().row.encodings.lastUpload else { return nil }
+        for member in members where try await describe(encoding, on: member) == encoding {
+            return Resumption(encoding: encoding, source: member)
+        }
+        return nil
+    }
+
+    func run(from source: DirectoryID, resuming resumed: Resumption?) async throws(StepError)
+        -> Encoding
+    {
+        if let resumed {
+            return try await BaseRun(job).write(
+                resumed.encoding, from: resumed.source, isResumed: true)
+        }
+        let new = job.environment.newEncoding(nil)
+        let described = try await describe(new, on: source)
+        return try await BaseRun(job).write(described ?? new, from: source)
+    }
+
+    /// Returns `nil` if the member has other bytes, or runs a release that cannot tell.
+    private func describe(_ encoding: Encoding, on directory: DirectoryID) async throws(StepError)
+        -> Encoding?
+    {
+        let (_, member, openID) = try await BaseRun(job).awaitSource(in: directory)
+        guard member.server.supports(.resumedUploads) else { return nil }
+        return try await ShardRun(job).perform(
+            .describeUpload(job.id, encoding, openID), on: member.server
+        ).encoding
+    }
+}
