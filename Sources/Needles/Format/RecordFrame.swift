@@ -109,6 +109,13 @@ extension DataFile {
         guard let frame = try frame(at: entry.offset), frame.hasMetaCRC, frame.header.id == key,
             frame.header.size == entry.size
         else { return nil }
+        // A short metadata CRC may match by chance, so the index has the last word.
+        if Record.padding(size: entry.size, version: version) < 4, !frame.isEnvelope,
+            let indexed = entry.summary, indexed.fingerprint != KeyState.unknownFingerprint,
+            try summary(of: frame) != indexed
+        {
+            return nil
+        }
         return frame
     }
 

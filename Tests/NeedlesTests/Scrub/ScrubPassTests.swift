@@ -118,6 +118,30 @@ extension Volume {
         #expect(try #require(try volume.keyState(2)).appendTime < 0x58 << 56)
     }
 
+    /// One byte of metadata CRC matches a damaged record by chance, as one of these 256 does.
+    @Test func aShortMetadataCRCDoesNotConfirmADamagedTime() throws {
+        let bench = Bench()
+        let volume = try bench.create(replication: Self.replicated)
+        defer { volume.close() }
+        let size = try volume.put(1, pattern(1, 17)).recordSize
+        try #require(Record.padding(size: size, version: 3) == 1)
+        try volume.checkpoint()
+        let time = UInt64(RecordHeader.length) + UInt64(size) + 4
+        let offset = UInt64(try volume.extent(of: 1).lowerBound)
+        try bench.overwriteRecord(of: 1, in: volume, at: time, with: [0x58])
+        let matching = try (UInt8.min...UInt8.max).first { byte in
+            try bench.overwriteRecord(of: 1, in: volume, at: time + 8, with: [byte])
+            return try volume.state.withLock { $0.generation }.data.frame(at: offset)?.hasMetaCRC
+                == true
+        }
+        try #require(matching != nil)
+        try volume.compact()
+        try volume.commitCompaction()
+        try volume.put(2, [2])
+        #expect(volume.damagedKeys == [1])
+        #expect(try #require(try volume.keyState(2)).appendTime < 0x58 << 56)
+    }
+
     @Test func zerosAndTruncationNameExactlyTheFilesThatTheyHit() throws {
         let bench = Bench()
         let volume = try bench.create()
