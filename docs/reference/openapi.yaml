@@ -797,7 +797,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: Selects the volumes with a replica or shard on this host:port., schema: {type: string}}
-        - {name: objects, in: query, description: Adds `usedEncodings` and `retiredEncodings`., schema: {type: boolean}}
+        - {name: objects, in: query, description: "Adds `usedEncodings`, `retiredEncodings` and `resumableEncoding`.", schema: {type: boolean}}
         - name: encoded
           in: query
           description: >-
@@ -1212,6 +1212,7 @@ paths:
         | `decode` | Optional `force`, `dryRun` | Turns objects or shards, also SeaweedFS's, into full replicas. |
         | `verifyShards` | | Has every shard read from its disk. Damaged ones are listed in the job, and rebuilt afterwards. |
         | `discardShards` | Optional `dryRun` | Deletes the shards that the catalog does not list and no connected replica uses. |
+        | `discardUpload` | | Gives up resuming an unfinished upload, so that its objects may be pruned. |
       x-permission: {master: admin}
       parameters:
         - name: kind
@@ -1220,7 +1221,8 @@ paths:
           description: The job.
           schema:
             type: string
-            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards]
+            enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards,
+                   discardUpload]
         - $ref: "#/components/parameters/volumeId"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: disk, in: query, description: The new disk type., schema: {type: string}}
@@ -1276,7 +1278,7 @@ paths:
           schema:
             type: string
             enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards,
-                   move, drain, placement, forgetServer]
+                   discardUpload, move, drain, placement, forgetServer]
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: directory, in: query, description: The path of the directory to drain., schema: {type: string}}
@@ -2754,6 +2756,7 @@ components:
         isTiered: {type: boolean}
         usedEncodings: {type: array, items: {type: string}, description: The encodings whose objects must stay.}
         retiredEncodings: {type: array, items: {type: string}, description: Those whose objects may be deleted.}
+        resumableEncoding: {type: string, description: An unfinished upload. It counts as used until a `discardUpload` job.}
         decodedReplication: {$ref: "#/components/schemas/Replication"}
         encodings: {type: array, items: {$ref: "#/components/schemas/Encoding"}}
         seaweedFSShards: {type: array, items: {$ref: "#/components/schemas/SeaweedFSShards"}}
