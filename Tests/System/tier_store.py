@@ -51,6 +51,7 @@ class Lab(Sites):
         os.environ.update(variables)
         for server in (servers := self.a.servers):
             server.terminate(), self.a.stop(server)
+        self.store.requests.clear()
         self.a.join(*servers)
 
     def close(self):
@@ -94,6 +95,8 @@ def downloads(lab, files):
         a.wait("the checks", lambda: len(store.requests) >= 4)
 
     whole("Tiering", f"volume tier {volume}", total)
+    # The restart makes sure that the first checks are over, and counted.
+    costs("Check", restart, 16, 4)
     costs("Check", "volume verify -all", 32, 8)
     for name in "large", "photo0":
         costs("Metadata", request("HEAD", name, 200), 768, 2)
@@ -125,7 +128,7 @@ def downloads(lab, files):
     a.add(1)
     for command in f"volume move -from={a.servers[0].address} {volume}", f"volume replication 002 {volume}", f"volume replication 001 {volume}":
         costs("Check", command, 64, 16)
-    whole("Decode", f"volume decode {volume}", 2 * total)
+    whole("Decode", f"volume decode {volume}", 2 * total, 24)
     check(not problems, "\n".join(problems))
     table = (ROOT / "docs/operations/tier.md").read_text().split("## What is downloaded")[1].split("\n## ")[0]
     check(rows == set(re.findall(r"^\| \*\*(.*?):?\*\*", table, re.MULTILINE)), "the manual has other rows")
@@ -159,7 +162,6 @@ def resumed(lab, files):
     a.masters[0].kill(), a.masters[0].start(), lab.restart()
     files.change(files.live()[0], b"changed since"), files.change(files.live()[1], None)
     store.refuse = lambda _: None
-    store.requests.clear()
     a.run("volume tier", volume)
     check(sorted(request.key for request in store.requests if request.method == "PUT") == [second, first[:-1] + "2"], "other parts were sent")
     a.run("tier prune -yes", says="deleted 1 object")
