@@ -93,6 +93,8 @@ def repair(site: Site) -> float:
     site.add("b")
     began = time.monotonic()
     site.run("volume", "replication", "001", f"1-{REPAIRED_VOLUMES}")
+    if len(list((site.base / "b").glob("*/*.dat"))) != REPAIRED_VOLUMES:
+        fail("the command has ended before all volumes were copied")
     return REPAIRED_VOLUMES / (time.monotonic() - began)
 
 

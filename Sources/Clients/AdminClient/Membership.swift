@@ -59,10 +59,14 @@ extension AdminSession {
                     "replication \(volume.replication) is set, but its replicas cannot be placed: "
                         + "\(obstacle); the master keeps trying")
             }
-            if job == nil
-                ? waited > AdminSession.timeout : job?.step == "copy" && waited > Self.stallTimeout
-            {
-                return volume
+            if job?.step == "copy", waited > Self.stallTimeout { return volume }
+            if job == nil, waited > AdminSession.timeout {
+                // The volume may only be waiting for its turn behind the copies of others.
+                let active = try await jobs([("active", "true")])
+                guard active.contains(where: { $0.target != nil && $0.state == .running }) else {
+                    return volume
+                }
+                since = .now
             }
             try? await Task.sleep(for: pause)
             pause = min(pause * 2, MoveReports.pause)
