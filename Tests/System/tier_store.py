@@ -68,7 +68,7 @@ def downloads(lab, files):
     sizes = {"large": 9 * MIB, "video": 3 * MIB} | {f"photo{number}": 50_000 for number in range(30)}
     for name, size in sizes.items():
         (a.base / f"tree/{name}.jpg").write_bytes(files.random.randbytes(size))
-    a.run(again := "upload -collection=pics -dir=tree -list=list.tsv -maxMB=16")
+    a.run(again := "upload -collection=pics -dir=tree -list=list.tsv -maxMB=16 -parallel=1")
     fids = {row["name"].removesuffix(".jpg"): row["fid"] for row in json.loads(a.run("volume files -o=json", volume))}
     total, count, problems, rows = sum(sizes.values()), len(sizes), [], set()
 
@@ -144,8 +144,11 @@ def throttled(lab, files):
     a.run("volume tier", volume)
     check(store.requests[1].time - store.requests[0].time >= 2, "Retry-After was ignored")
     check(store.transferred("PUT") == store.size() + 16 * MIB and len(folders(a)) == 1, "more than the failed part was sent again")
-    faults["GET"] = itertools.repeat(Refusal(503, "SlowDown"), 4)
-    a.run("volume decode", volume)
+    lab.restart(), a.wait("the check", lambda: len(store.requests) >= 2)
+    for command in "export -o=all.tar", "volume decode":
+        faults["GET"] = itertools.repeat(Refusal(503, "SlowDown", {"Retry-After": "3"}), 4)
+        a.run(command, volume)
+    check("waiting for the object store" in a.servers[0].log(100), "the wait is not logged")
     files.read_all()
 
 
@@ -191,10 +194,16 @@ def unfinished(lab, files):
 def watched(lab, files):
     a, store = lab.a, lab.start_store()
     a.start(1)
-    a.run("volume tier", filled(files))
+    a.run("volume tier", filled(files, large=33 * MIB))
     store.refuse = lambda request: DENIED if request.method == "GET" else None
     lab.restart()
     a.wait("the report", lambda: a.run("status", code=1, says="AccessDenied"))
+    # A restart begins the rotation anywhere, but must not forget the object that has failed.
+    failed = next(request.key for request in store.requests if request.method == "GET")
+    store.refuse = lambda request: DENIED if request.key == failed else None
+    for _ in range(3):
+        lab.restart()
+        a.wait("the report", lambda: a.run("status", code=1, says="AccessDenied"))
     a.run("volume verify -all", code=1)
     store.refuse = lambda _: None
     store.object_headers = {"x-amz-expiration": 'expiry-date="Fri, 01 Jan 2100 00:00:00 GMT", rule-id="old"'}

@@ -9,6 +9,8 @@ struct DamageList: Sendable {
     struct Saved: Sendable, Equatable {
         /// No record has this offset, so it marks a file that an object store has returned changed.
         static let changedObject: UInt64 = 0
+        /// This offset marks an entry whose key is an inverted offset at which the objects could not be read.
+        static let unreadableObject: UInt64 = 1
 
         var offsets: [NeedleKey: UInt64] = [:]
         var isTruncated = false

@@ -223,12 +223,17 @@ extension Volume.State {
         return isChanged
     }
 
-    /// The damage list, and the files in changed objects, which no scrub would find again.
+    /// The damage list, and the changed and unreadable objects, which no scrub would find again.
     var damageToSave: DamageList.Saved {
         var saved = damage.saved
         for key in generation.data.thin?.base.watch?.changedKeys ?? []
         where saved.offsets[key] == nil && saved.offsets.count + 1 < Volume.listedDamagedFiles {
             saved.offsets[key] = DamageList.Saved.changedObject
+        }
+        if let offset = generation.data.thin?.base.watch?.failedOffset,
+            saved.offsets[~offset] == nil, saved.offsets.count + 1 < Volume.listedDamagedFiles
+        {
+            saved.offsets[~offset] = DamageList.Saved.unreadableObject
         }
         return saved
     }
@@ -240,6 +245,10 @@ extension Volume.State {
         savedDamage = (try? builder.index.damagedRecords()) ?? DamageList.Saved()
         if savedDamage.isTruncated { damage.markTruncated() }
         for (key, offset) in savedDamage.offsets.sorted(by: { $0.key < $1.key }) {
+            if offset == DamageList.Saved.unreadableObject, ~key < builder.data.baseSize {
+                builder.data.thin?.base.watch?.suspect(~key)
+                continue
+            }
             if offset == DamageList.Saved.changedObject {
                 builder.data.thin?.base.watch?.note(key, isIntact: false)
                 continue

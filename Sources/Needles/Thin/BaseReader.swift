@@ -62,8 +62,10 @@ final class BaseReader: Sendable {
     var piece: Int { watch == nil ? 4 << 20 : BaseWindow.capacity }
 
     /// Returns another reader of the same base, for reads in order up to `end`.
-    func readingAhead(to end: UInt64) -> BaseReader {
-        BaseReader(like: self, fillsDamage: fillsDamage, fillsMissing: fillsMissing, aheadEnd: end)
+    func readingAhead(to end: UInt64, _ patience: JobPatience) -> BaseReader {
+        BaseReader(
+            like: self, fillsDamage: fillsDamage, fillsMissing: fillsMissing, aheadEnd: end,
+            source: origin?.waiting(patience))
     }
 
     /// Returns another reader of the same base, which tolerates no failure.
@@ -104,6 +106,7 @@ final class BaseReader: Sendable {
             watch?.noteCheck(nil)
         } catch {
             watch?.noteCheck(error)
+            if let offset = origin?.failedOffset { watch?.suspect(offset) }
             throw NeedleError(failure(error))
         }
     }

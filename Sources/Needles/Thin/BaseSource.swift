@@ -22,6 +22,9 @@ package protocol BaseSource: Sendable {
 
     /// What endangers the base although it can be read; never blocks.
     var warning: String? { get }
+
+    /// An offset at which the last ``verify(isCancelled:)`` has failed to read.
+    var failedOffset: UInt64? { get }
 }
 
 extension BaseSource {
@@ -29,6 +32,7 @@ extension BaseSource {
     package func lacksAll(of range: Range<UInt64>) -> Bool { false }
     package func waiting(_ patience: JobPatience) -> any BaseSource { self }
     package var warning: String? { nil }
+    package var failedOffset: UInt64? { nil }
 }
 
 /// Why a ``BaseSource`` did not supply a range.

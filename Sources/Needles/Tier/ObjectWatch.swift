@@ -60,6 +60,11 @@ final class ObjectWatch: Sendable {
         }
     }
 
+    /// Has every check read at `offset` until that succeeds, unless a read has failed elsewhere.
+    func suspect(_ offset: UInt64) {
+        state.withLock { $0.failedRead = $0.failedRead ?? (offset, .unchecked) }
+    }
+
     /// Records whether the store has returned the right bytes for a file.
     func note(_ key: NeedleKey, isIntact: Bool) {
         state.withLock { state in

@@ -1,3 +1,4 @@
+import Model
 import Bytes
 import Platform
 import Locks
@@ -9,6 +10,9 @@ import Locks
 public struct DataSnapshot: Sendable {
     /// The size of a record header in bytes.
     public static let headerBytes = RecordHeader.length
+
+    /// How long a pass waits for a busy object store; it is short, because a backup has other volumes to copy.
+    private static let passPatience = Duration.seconds(90)
 
     private let file: any DiskFile
     /// The number of times the volume has been compacted.
@@ -47,7 +51,8 @@ public struct DataSnapshot: Sendable {
     package func readingAhead(to end: UInt64) -> DataSnapshot {
         guard let thin = file as? ThinFile, thin.base.watch != nil else { return self }
         let file = ThinFile(
-            thin.table.header, local: thin.local, base: thin.base.readingAhead(to: end))
+            thin.table.header, local: thin.local,
+            base: thin.base.readingAhead(to: end, JobPatience(Self.passPatience) { false }))
         return DataSnapshot(file, length: length, revision: revision)
     }
 

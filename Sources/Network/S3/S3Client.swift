@@ -49,8 +49,11 @@ package struct S3Client: ObjectStore {
     private let transport: S3Transport
     private let policy: RetryPolicy
 
-    package init(_ settings: S3Settings? = nil) {
-        transport = S3Transport()
+    /// Creates a client; `onWait` gets a message now and then while jobs wait for the store.
+    package init(
+        _ settings: S3Settings? = nil, onWait: @escaping @Sendable (String) -> Void = { _ in }
+    ) {
+        transport = S3Transport(onWait: onWait)
         policy = RetryPolicy(nil)
         apply(settings)
     }

@@ -71,7 +71,9 @@ struct ListingPage {
 
 extension ObjectError {
     /// Describes an error response by its code alone, because its message may quote the access key.
-    init(status: Int, body: [UInt8], from url: BucketURL, to request: S3Request) {
+    init(
+        status: Int, body: [UInt8], from url: BucketURL, folder: String = "", to request: S3Request
+    ) {
         let code = Element(bytes: body[...])["Code"].flatMap {
             $0.count <= 64 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
                 ? $0 : nil
@@ -82,6 +84,7 @@ extension ObjectError {
             case (_, "InvalidObjectState"): "restore the objects from their archive class"
             case (_, "InvalidStorageClass"): "check tier.storage_class"
             case (_, "ExpiredToken"), (_, "InvalidToken"): "renew tier.session_token"
+            case (_, "NoSuchKey") where !folder.isEmpty: "tier.folder is \(folder)"
             case (_, "NoSuchBucket"): "check tier.url, or create the bucket"
             case (300..<400, _), (_, "AuthorizationHeaderMalformed"):
                 "check tier.url and tier.region"

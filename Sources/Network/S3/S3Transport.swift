@@ -15,6 +15,9 @@ final class S3Transport: Sendable {
     private static let refusalWait = Duration.seconds(1)
     /// The number of requests that may wait for a store which has stopped answering.
     private static let probeLimit = 8
+    /// A wait for the store is reported once it is so long, but only once in each `reportPause`.
+    private static let notableWait = Duration.seconds(10)
+    private static let reportPause = Duration.seconds(60)
     /// Transfers have their own threads, so that they do not delay the server's other requests.
     private static let loops = Loops(count: 2, name: "s3")
 
@@ -26,6 +29,7 @@ final class S3Transport: Sendable {
         var tunnel: Tunnel?
         var traffic = ObjectTraffic()
         var isClosed = false
+        var reportedWaitAt: ContinuousClock.Instant?
         /// The number of requests in progress.
         var waiting = 0
         var answeredAt: ContinuousClock.Instant?
@@ -39,6 +43,9 @@ final class S3Transport: Sendable {
     /// the store.
     private let tls = TLSEndpoint("tier_client", .client)
     private let state = Mutex(State())
+    private let onWait: @Sendable (String) -> Void
+
+    init(onWait: @escaping @Sendable (String) -> Void) { self.onWait = onWait }
 
     var settings: S3Settings? { state.withLock { $0.settings } }
     var settingsVersion: Int { state.withLock { $0.version } }
@@ -79,6 +86,7 @@ final class S3Transport: Sendable {
                     throw FailedAttempt(
                         error: ObjectError(
                             status: response.head.status, body: response.body, from: settings.url,
+                            folder: settings.folder,
                             to: request),
                         cause: .busy,
                         retryAfter: FailedAttempt.pause(
@@ -94,12 +102,22 @@ final class S3Transport: Sendable {
                 guard let pause = policy.pause(after: failure, tries: tries, elapsed: .now - began)
                 else { throw failure.error }
                 let next = ContinuousClock.now + pause
+                if next - began > Self.notableWait { reportWait(after: failure.error) }
                 while ContinuousClock.now < next {
                     if isOver(policy) { throw failure.error }
                     usleep(20_000)
                 }
             }
         }
+    }
+
+    private func reportWait(after error: ObjectError) {
+        let isDue = state.withLock { state in
+            if let last = state.reportedWaitAt, .now - last < Self.reportPause { return false }
+            state.reportedWaitAt = .now
+            return true
+        }
+        if isDue { onWait("waiting for the object store: \(error)") }
     }
 
     private func isOver(_ policy: RetryPolicy) -> Bool {

@@ -284,10 +284,12 @@ public final class VolumeService: Sendable {
     /// Runs `drain`, which waits for the last gRPC calls before a shutdown.
     ///
     /// A call whose thread is blocked cannot be cancelled. After `grace`, this method therefore closes
-    /// the connections to peers, which may hang, and stops waiting if a disk is stalled.
+    /// the connections to peers and the bucket, which may hang, and stops waiting if a disk is stalled.
     package func endCalls(grace: Duration, _ drain: @escaping @Sendable () async -> Void) async {
-        let timer = Task { [channels = replicaEnvironment.channels] in
+        let timer = Task {
+            [channels = replicaEnvironment.channels, bucket = configuration.objectStore] in
             try await Task.sleep(for: grace)
+            bucket?.close()
             await channels.close()
         }
         defer { timer.cancel() }

@@ -81,5 +81,6 @@ final class BaseSources: Sendable {
         }
 
         var warning: String? { (try? resolved())?.warning }
+        var failedOffset: UInt64? { (try? resolved())?.failedOffset }
     }
 }

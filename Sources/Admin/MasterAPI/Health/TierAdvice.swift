@@ -38,7 +38,7 @@ struct TierAdvice {
             let lastResort = advice.firstRemedy(.objectsLost)?
                 .sentence(". If they are lost for good, go on without them")
             return
-                "Check that all servers use the right bucket, "
+                "Check that all servers use the right tier.url and tier.folder, "
                 + "restore the objects from their earlier versions, and run\(ids.remark): "
                 + advice.command("volume verify \(ids)") + (lastResort ?? "")
         }

@@ -208,7 +208,8 @@ extension VolumeRPCService {
             throw error
         }
         let info = volume.info
-        service.logger.info("volume \(id): \(volume.localSize) bytes copied from \(source)")
+        let size = volume.localSize > 0 ? volume.localSize : info.size
+        service.logger.info("volume \(id): \(size) bytes copied from \(source)")
         try await response.write(
             .with {
                 $0.lastAppendAtNs = volume.lastAppend

@@ -45,7 +45,9 @@ struct VolumePart: Sendable {
         prefix: String, volumeSizeLimit: UInt64? = nil
     ) async throws(CommandFailure) -> VolumePart {
         let began = ContinuousClock.now
-        let bucket = try TierSettings.reloadingClient()
+        let bucket = try TierSettings.reloadingClient { [logger = context.logger] in
+            logger.warning("\($0)")
+        }
         let channels = PeerChannels(loops: context.loops)
         let (link, writer) = try makeLink(settings, channels, context)
         do {

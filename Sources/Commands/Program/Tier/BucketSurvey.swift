@@ -30,7 +30,8 @@ struct BucketSurvey {
     init(_ masters: MasterList) throws {
         self.masters = masters
         client = S3Client(
-            like: try TierSettings.reloadingClient(), JobPatience(Self.patience) { false })
+            like: try TierSettings.reloadingClient { Terminal.error("weed: \($0)") },
+            JobPatience(Self.patience) { false })
         guard client.isConfigured else {
             throw CommandFailure.state(
                 "this command reaches the bucket by itself, but \(ObjectError.unconfigured), or use -config_dir"

@@ -79,9 +79,11 @@ enum TierSettings {
     }
 
     /// Returns a client that follows each reload of the settings.
-    static func reloadingClient() throws(CommandFailure) -> S3Client {
+    static func reloadingClient(onWait: @escaping @Sendable (String) -> Void) throws(CommandFailure)
+        -> S3Client
+    {
         let monitor = try SecurityFile.monitor()
-        let client = S3Client()
+        let client = S3Client(onWait: onWait)
         do {
             try monitor.subscribe("tier", files: { [$0["tier.ca"]].compactMap(\.self) }) {
                 settings in

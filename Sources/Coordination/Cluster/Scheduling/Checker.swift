@@ -12,7 +12,7 @@ struct Checker<Map: ClusterMap> {
     let planner: Planner<Map>
     let set: ReplicaSet
     var note: VolumeSchedulingState
-    /// Whether the running job should be stopped, because a rebuild is waiting for it.
+    /// Whether the running job should be stopped, because a rebuild or a repair is waiting for it.
     var interruptsJob = false
     /// Whether the next job cannot be planned until those of other volumes have ended.
     private(set) var isWaitingForOtherJobs = false
@@ -66,7 +66,8 @@ struct Checker<Map: ClusterMap> {
         if set.row.stage == .converting { return running == nil ? erasure.conversion(&note) : nil }
         let rebuild = erasure.rebuild(&note)
         if let running {
-            interruptsJob = rebuild != nil && running.kind == .vacuum && running.isStoppable
+            let delaysRebuild = rebuild != nil && running.kind == .vacuum
+            interruptsJob = (delaysRebuild || delaysRepair(running)) && running.isStoppable
             return nil
         }
         guard set.isLive else { return deletion() ?? erasure.cleanup(&note) }
@@ -96,6 +97,18 @@ struct Checker<Map: ClusterMap> {
             add(error)
             return nil
         }
+    }
+
+    /// Returns whether the repair of a member that was lost during a job would have to wait for the object store.
+    private mutating func delaysRepair(_ job: Job) -> Bool {
+        let findsObjects = if case .erasure(.findObjects) = job.step { true } else { false }
+        guard job.kind == .tier || findsObjects, let since = note.degradedSince,
+            let begun = job.begunAt, since > begun
+        else { return false }
+        let isRequested = planner.scheduler.waiting.contains {
+            $0.volume == job.volume && $0.kind == .repair
+        }
+        return isRequested || isOverdue()
     }
 
     private mutating func add(_ obstacle: Obstacle) {

@@ -189,6 +189,8 @@ package struct Scheduler: Sendable {
             job.isQueued = error.isQueue
         }
         if request.kind == .delete, !isRefused { running[id]?.isStopping = true }
+        // The running job may have to give way.
+        if request.kind == .repair, running[id] != nil { markDirty([id]) }
         lastID += 1
         job.id = lastID
         job.request = request

@@ -24,6 +24,7 @@ struct ObjectBase: BaseSource {
     }
 
     var warning: String? { sampler.warning }
+    var failedOffset: UInt64? { sampler.failedPart.map { encoding.range(ofPart: $0).lowerBound } }
 
     func waiting(_ patience: JobPatience) -> any BaseSource {
         var base = self

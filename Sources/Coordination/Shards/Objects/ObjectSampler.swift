@@ -33,6 +33,8 @@ final class ObjectSampler: Sendable {
         state = Mutex(State(turn: firstTurn % encoding.partCount))
     }
 
+    var failedPart: UInt64? { state.withLock { $0.failed } }
+
     var warning: String? {
         state.withLock { state in
             state.expiry?.text

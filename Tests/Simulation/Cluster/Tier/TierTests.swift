@@ -131,6 +131,18 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aWaitingUploadGivesWayToARepair(isRequested: Bool) {
+        play { world, _, id in
+            try world.begin(.tier, for: id, holding: \.findsObjects)
+            world.machines[1].wipe()
+            try world.run(for: 2 * second)
+            if isRequested { world.submit(.repair, id) }
+            try world.run(for: (isRequested ? 5 : 15) * second)
+            try world.expect(world.machines[2].has(id), "a new replica")
+            world.release()
+        }
+    }
+
     @Test func jobsOutlastThrottling() {
         play(catching: [.impatientJob]) { world, tier, id in
             tier.bucket.faults[.throttling] = .max
