@@ -140,8 +140,8 @@ struct VolumeCopier {
     /// Appends the source's new records to `base`, resuming the interrupted transfer `partial` if
     /// possible.
     ///
-    /// Returns `nil` if the new records are damaged, or lack one of `keys`. The caller must then make a full copy, which
-    /// can use the source's index to identify the damaged files.
+    /// Returns `nil` if the new records are damaged, or lack one of `keys`. The caller must then make
+    /// a full copy, which can use the source's index to identify the damaged files.
     private func extend(
         _ base: VolumeBackup.Content, from source: SourceReplica, _ partial: PartialCopy.State?,
         at start: UInt64, overriding keys: Set<NeedleKey> = []

@@ -43,7 +43,8 @@ enum TierSettings {
         guard let url = BucketURL(try required("tier.url")) else {
             throw settings.error(
                 "tier.url",
-                "must be like https://bucket.host or https://host:9000/bucket, without keys; a folder belongs in tier.folder"
+                "must be like https://bucket.host or https://host:9000/bucket, without keys; "
+                    + "a folder belongs in tier.folder"
             )
         }
         let signer = try Signer(
