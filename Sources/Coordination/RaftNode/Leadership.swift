@@ -25,8 +25,12 @@ public struct Leadership: Sendable, Hashable {
     public var membership = Membership()
     /// The index of the entry that set ``membership``.
     public var membershipIndex: LogIndex = 0
-    /// The indexes of the last committed, applied and appended entries.
-    public var commit: LogIndex = 0, applied: LogIndex = 0, lastIndex: LogIndex = 0
+    /// The index of the last committed entry.
+    public var commit: LogIndex = 0
+    /// The index of the last applied entry.
+    public var applied: LogIndex = 0
+    /// The index of the last appended entry.
+    public var lastIndex: LogIndex = 0
     /// The messages that explain why the node is waiting or needs attention.
     public var waiting: [String] = []
     /// The progress of the other members; empty unless this node is the leader.

@@ -3,7 +3,8 @@ import Locks
 /// How far a long pass over a volume has come; one thread advances it, and any may read it.
 package final class PassMeter: Sendable {
     private struct Phase {
-        var start = 0.0, weight = 0.0
+        var start = 0.0
+        var weight = 0.0
         var total: UInt64 = 1
     }
 

@@ -14,7 +14,8 @@ final class DirectoryHealth: Sendable {
     }
 
     /// The number of probes in a row, a second apart, that change the verdict.
-    private static let probesToFail = 2, probesToRecover = 5
+    private static let probesToFail = 2
+    private static let probesToRecover = 5
 
     private struct State {
         /// The number of ticks so far, which come once a second.

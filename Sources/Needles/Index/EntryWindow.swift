@@ -13,7 +13,8 @@ struct EntryWindow {
     private var entries: [KeyedEntry] = []
     /// The place after the last hit, where the next key usually is.
     private var next = 0
-    private var hits = 0, misses = 0
+    private var hits = 0
+    private var misses = 0
 
     /// Returns a key's entry with its summary, or `nil` if the caller has to look the key up.
     mutating func entry(_ key: NeedleKey, in index: NeedleIndex) -> IndexEntry? {

@@ -6,7 +6,8 @@ import Model
 /// The value is two words and a check of four bytes (`docs/reference/format.md`, index). No method
 /// allocates, because passes over an index handle one such row for each file.
 struct MetaRow {
-    private static let nameLength = 9, valueLength = 20
+    private static let nameLength = 9
+    private static let valueLength = 20
 
     let letter: UInt8
     let key: NeedleKey

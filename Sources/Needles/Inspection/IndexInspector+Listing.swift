@@ -24,7 +24,8 @@ extension IndexInspector {
     ///
     /// `readGap` is the maximum distance between neighbouring headers, and `readSpan` is the
     /// maximum distance between the first and the last.
-    private static let readGap: UInt64 = 16 << 10, readSpan: UInt64 = 256 << 10
+    private static let readGap: UInt64 = 16 << 10
+    private static let readSpan: UInt64 = 256 << 10
 
     /// Passes the files in `keys` to `body`, in batches and in ascending key order.
     ///

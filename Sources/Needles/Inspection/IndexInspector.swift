@@ -50,8 +50,10 @@ public struct IndexInspector {
 
     /// The result of a verification.
     public struct Verification: Sendable, Equatable {
-        /// The number of records read and of index entries compared.
-        public var records = 0, entries = 0
+        /// The number of records read.
+        public var records = 0
+        /// The number of index entries compared.
+        public var entries = 0
         /// The total number of problems.
         public var problemCount = 0
         /// The messages of the first 100 problems.

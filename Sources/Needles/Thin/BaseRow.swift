@@ -7,7 +7,8 @@ struct BaseRow: Equatable {
     static let length = 48
     /// The place of the big-endian key within a row.
     static let keyBytes = 4..<12
-    private static let manifestFlag: UInt64 = 1 << 63, emptyFlag: UInt64 = 1 << 62
+    private static let manifestFlag: UInt64 = 1 << 63
+    private static let emptyFlag: UInt64 = 1 << 62
 
     var header: RecordHeader
     var offset: UInt64

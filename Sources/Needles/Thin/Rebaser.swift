@@ -34,7 +34,9 @@ final class Rebaser {
 
     /// The estimated shares that the phases take of the time that is left when they begin.
     private enum Weight {
-        static let scan = 0.6, join = 0.3, listing = 0.1
+        static let scan = 0.6
+        static let join = 0.3
+        static let listing = 0.1
     }
 
     /// The number of entries that are listed, and sorted by their place in the base, at a time.

@@ -26,7 +26,8 @@ package struct CheckSchedule: Sendable {
     private static let dailyRequests = 10
     private static let keysPerListing: UInt64 = 1000
     private static let probeInterval = Duration.seconds(300)
-    private static let firstPause = Duration.seconds(10), longestFailingPause = Duration.seconds(60)
+    private static let firstPause = Duration.seconds(10)
+    private static let longestFailingPause = Duration.seconds(60)
 
     private var last: Tick?
     private var lastCondition = Condition.sound

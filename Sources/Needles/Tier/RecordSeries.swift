@@ -5,8 +5,10 @@ package import Model
 ///
 /// A run is the range of the base that the last download has loaded.
 package struct RecordSeries {
-    /// The size of the longest run, and of the widest gap between two records that a run bridges.
-    private static let runBytes: UInt64 = 1 << 20, bridgedBytes: UInt64 = 64 << 10
+    /// The size of the longest run.
+    private static let runBytes: UInt64 = 1 << 20
+    /// The widest gap between two records that a run bridges.
+    private static let bridgedBytes: UInt64 = 64 << 10
     /// The number of downloads after which the peer should get the records that were read so far.
     private static let downloadLimit = 16
 

@@ -26,7 +26,8 @@ package struct StoredRecord: Sendable {
     /// The append time in Unix nanoseconds (`appendTime`) and the CRC-32C of the data (`checksum`).
     ///
     /// Both are 0 in a handle from ``Volume/unverifiedRecord(_:)``.
-    package fileprivate(set) var appendTime: UInt64 = 0, checksum: UInt32 = 0
+    package fileprivate(set) var appendTime: UInt64 = 0
+    package fileprivate(set) var checksum: UInt32 = 0
 
     /// The format version of the record's data file.
     package var version: UInt8 { data.version }

@@ -14,7 +14,8 @@ final class Inbox: Sendable {
         /// The received bytes for which the window update is withheld.
         var held = 0
         /// The reader pops `front`, which is reversed, and refills it from `back`.
-        var front: [[UInt8]] = [], back: [[UInt8]] = []
+        var front: [[UInt8]] = []
+        var back: [[UInt8]] = []
         var isFinished = false
         /// The error that follows the last message, until the reader has got it.
         var error: (any Error)?

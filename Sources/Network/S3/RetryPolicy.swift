@@ -30,8 +30,10 @@ struct FailedAttempt: Error {
 /// Decides how long the requests of one caller are repeated.
 final class RetryPolicy: Sendable {
     /// The limits for a request that a client may be waiting for.
-    private static let briefTries = 3, briefLimit = Duration.seconds(10)
-    private static let firstPause = Duration.milliseconds(100), longestPause = Duration.seconds(10)
+    private static let briefTries = 3
+    private static let briefLimit = Duration.seconds(10)
+    private static let firstPause = Duration.milliseconds(100)
+    private static let longestPause = Duration.seconds(10)
 
     /// `nil` unless the caller is a job.
     private let patience: JobPatience?

@@ -25,8 +25,6 @@ final class S3Transport: Sendable {
         var settings: S3Settings?
         var version = 0
         var client: HTTPClient?
-        /// The proxy that `client` uses.
-        var tunnel: Tunnel?
         var traffic = ObjectTraffic()
         var isClosed = false
         var reportedWaitAt: ContinuousClock.Instant?
@@ -53,15 +51,14 @@ final class S3Transport: Sendable {
 
     func apply(_ settings: S3Settings?) {
         state.withLock { state in
-            state.settings = settings
+            let previous = exchange(&state.settings, with: settings)
             state.version += 1
             state.silence = nil
             guard let settings else { return }
             tls.apply(settings.tls.map { .required($0) } ?? .plaintext)
             var limits = HTTPClient.Limits()
             limits.tunnel = try? settings.tunnel.get()
-            guard state.client == nil || state.tunnel != limits.tunnel else { return }
-            state.tunnel = limits.tunnel
+            if let previous, (try? previous.tunnel.get()) == limits.tunnel { return }
             state.client = HTTPClient(loops: Self.loops, limits: limits, tls: tls)
         }
     }

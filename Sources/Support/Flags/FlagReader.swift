@@ -55,7 +55,8 @@ public final class FlagReader {
     ///
     /// `isLocal` is true while `local(_:)` runs. `isFileInherited` is true if the options file was
     /// named by an environment variable instead of on the command line.
-    private var isLocal = false, isFileInherited = false
+    private var isLocal = false
+    private var isFileInherited = false
     private var isCommandLineOnly = false
     private var synonyms: [String: [String]] = [:]
     private(set) var advice: [String: String] = [:]

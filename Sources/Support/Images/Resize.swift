@@ -12,7 +12,10 @@ package struct Resize: Hashable, Sendable {
 
     /// A rectangle; `x2` and `y2` are the first column and row outside it.
     struct Region: Hashable {
-        var x1: Int32 = 0, y1: Int32 = 0, x2: Int32 = 0, y2: Int32 = 0
+        var x1: Int32 = 0
+        var y1: Int32 = 0
+        var x2: Int32 = 0
+        var y2: Int32 = 0
 
         var isValid: Bool { x1 >= 0 && y1 >= 0 && x1 < x2 && y1 < y2 }
         var size: ImageSize { ImageSize(width: Int(x2 - x1), height: Int(y2 - y1)) }
@@ -29,7 +32,8 @@ package struct Resize: Hashable, Sendable {
     }
 
     /// The requested size, with 0 for an unspecified dimension.
-    var width: Int32 = 0, height: Int32 = 0
+    var width: Int32 = 0
+    var height: Int32 = 0
     var mode = Mode.standard
     /// The requested crop region, or an invalid region if there is none.
     var crop = Region()

@@ -9,8 +9,10 @@ package enum LegacyError {
     /// SeaweedFS's response to a delete with the wrong cookie.
     package static let wrongCookie = "File Random Cookie does not match."
     /// Phrases that SeaweedFS's protocol has instead of codes, so weed's messages must contain them.
-    package static let missingVolume = "volume not found", lockHeld = "already locked by"
-    package static let warmingUp = "warming up", temporaryOutage = "temporarily unavailable"
+    package static let missingVolume = "volume not found"
+    package static let lockHeld = "already locked by"
+    package static let warmingUp = "warming up"
+    package static let temporaryOutage = "temporarily unavailable"
 
     package static func isLockRefusal(_ text: String) -> Bool { text.contains(lockHeld) }
 

@@ -80,8 +80,10 @@ package struct ListedObject: Sendable, Equatable {
 
 /// The totals of an ``ObjectStore`` since its process started.
 package struct ObjectTraffic: Sendable {
-    package var requests: UInt64 = 0, failures: UInt64 = 0
-    package var uploadedBytes: UInt64 = 0, downloadedBytes: UInt64 = 0
+    package var requests: UInt64 = 0
+    package var failures: UInt64 = 0
+    package var uploadedBytes: UInt64 = 0
+    package var downloadedBytes: UInt64 = 0
 
     package init() {}
 }

@@ -1,6 +1,7 @@
 /// A small line chart of values over time, drawn as SVG by the server.
 package struct Chart {
-    private static let width = 240, height = 60
+    private static let width = 240
+    private static let height = 60
 
     let title: String
     /// One value for each period, oldest first; `nil` leaves a gap.

@@ -8,8 +8,10 @@ import Locks
 /// that do not fit into the queue are dropped and counted.
 package final class LogQueue: Sendable {
     private struct State {
-        /// The total bytes that were queued, and how many of them have been written.
-        var queued = 0, written = 0
+        /// The total bytes that were queued.
+        var queued = 0
+        /// How many of the queued bytes have been written.
+        var written = 0
         var dropped = 0
         var isBlocked = false
     }

@@ -4,9 +4,11 @@ import Model
 struct Figures: Sendable, CustomStringConvertible {
     /// A ratio over the samples of one run, and the worst of those ratios over all runs.
     private struct Ratio {
-        var amount = 0.0, base = 0.0
+        var amount = 0.0
+        var base = 0.0
         var worst = 0.0
-        var runs = 0, runsAboveTarget = 0
+        var runs = 0
+        var runsAboveTarget = 0
 
         mutating func add(_ run: Ratio, target: Double) {
             guard run.base > 0 else { return }
@@ -24,7 +26,9 @@ struct Figures: Sendable, CustomStringConvertible {
         }
     }
 
-    private var expired = Ratio(), fastDisks = Ratio(), slowVolumes = Ratio()
+    private var expired = Ratio()
+    private var fastDisks = Ratio()
+    private var slowVolumes = Ratio()
 
     /// Adds the present state of a cluster to the figures of its run.
     mutating func sample(_ cluster: ModelCluster, _ scenario: Scenario) {

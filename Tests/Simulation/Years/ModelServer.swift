@@ -120,7 +120,8 @@ final class ModelServer {
     let url: String
     let plant: Plant?
     private(set) var disks: [ModelDisk] = []
-    var hasChanged = true, haveShardsChanged = true
+    var hasChanged = true
+    var haveShardsChanged = true
     /// The volumes whose replica has changed since the last heartbeat.
     var changed: Set<VolumeID> = []
     /// The volumes that have expired, and that heartbeats have yet to report so.

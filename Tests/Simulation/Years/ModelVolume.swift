@@ -120,14 +120,18 @@ final class ModelVolume {
 /// One replica of a ``ModelVolume``.
 final class ModelReplica {
     /// The bytes per file of an index and of a thin replica's table, and those of a tombstone.
-    static let indexBytes: UInt64 = 76, rowBytes: UInt64 = 48, tombstoneBytes: UInt64 = 32
+    static let indexBytes: UInt64 = 76
+    static let rowBytes: UInt64 = 48
+    static let tombstoneBytes: UInt64 = 32
 
     unowned let volume: ModelVolume
     unowned var disk: ModelDisk
     var status: ReplicaStatus
     var replication: ReplicaPlacement
     /// The records of files, and of those the deleted and the expired ones.
-    var records: UInt64 = 0, tombstones: UInt64 = 0, expired: UInt64 = 0
+    var records: UInt64 = 0
+    var tombstones: UInt64 = 0
+    var expired: UInt64 = 0
     var revision: UInt16 = 0
     var formerSize: UInt64 = 0
     var deleteLog = DeleteLog()

@@ -66,7 +66,8 @@ struct Violation: Error, CustomStringConvertible {
 /// One seed: steady uploads and deletes, then uploads until the cluster is full, and then deletes.
 final class Years {
     /// The share of the usable space, and of a quota, below which no upload may be refused.
-    private static let roomShare = 0.7, quotaShare = 0.85
+    private static let roomShare = 0.7
+    private static let quotaShare = 0.85
     /// The share of recent deletes below which no job may wait: a sixth, less the error of the log.
     private static let steadyShare = 1.0 / 6 - 1.0 / 64
 

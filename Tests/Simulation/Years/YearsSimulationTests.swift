@@ -10,7 +10,9 @@ import Testing
 @Suite(.serialized) struct YearsSimulationTests {
     private struct Outcome: Sendable {
         var failures: [UInt64: Violation] = [:]
-        var seeds = 0, seedsLackingSlots = 0, seedsLackingBalance = 0
+        var seeds = 0
+        var seedsLackingSlots = 0
+        var seedsLackingBalance = 0
         var events: [String: Int] = [:]
         var figures = Figures()
     }

@@ -7,7 +7,8 @@ struct SpaceForecast {
     /// The seconds of history that a forecast needs; with fewer, every large upload would cause
     /// one.
     static let shortestHistory = 6 * 3600.0
-    private static let day = 86_400.0, nearDays = 30.0
+    private static let day = 86_400.0
+    private static let nearDays = 30.0
 
     let history: ClusterHistory
     /// The bytes that running jobs have copied, whose originals have yet to be deleted.

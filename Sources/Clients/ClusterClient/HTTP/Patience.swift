@@ -10,7 +10,9 @@ package final class Patience: Sendable {
     static let quietTime = Duration.seconds(3)
 
     private struct State {
-        var hasContact = false, hasRunOut = false, isStopped = false
+        var hasContact = false
+        var hasRunOut = false
+        var isStopped = false
         var lastNotice: ContinuousClock.Instant?
     }
 

@@ -24,8 +24,10 @@ struct LineReader {
     private var followsReturn = false
     private var isAtEnd = false
     private(set) var encoding = Encoding.utf8
-    /// The number of the last line, and whether it had a line end.
-    private(set) var number = 0, isTerminated = true
+    /// The number of the last line.
+    private(set) var number = 0
+    /// Whether the last line had a line end.
+    private(set) var isTerminated = true
 
     init(_ descriptor: CInt, named name: String) throws(ClusterError) {
         self.descriptor = descriptor

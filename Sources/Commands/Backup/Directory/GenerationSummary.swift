@@ -16,11 +16,12 @@ package struct GenerationSummary: Sendable {
     }
 
     package let generation: Generation
-    /// The number of volumes in each condition.
-    ///
-    /// `whole` counts complete backups, `incomplete` counts partial or missing backups, and
-    /// `pruned` counts backups that were pruned later.
-    package private(set) var whole = 0, incomplete = 0, pruned = 0
+    /// The number of volumes with a complete backup.
+    package private(set) var whole = 0
+    /// The number of volumes whose backup is partial or missing.
+    package private(set) var incomplete = 0
+    /// The number of volumes whose backup was pruned later.
+    package private(set) var pruned = 0
     package private(set) var bytes: UInt64 = 0
     private let hasGap: Bool
 

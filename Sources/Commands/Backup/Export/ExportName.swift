@@ -67,7 +67,8 @@ package struct ExportPath: Equatable {
     private static let underscore = UInt8(ascii: "_")
     /// The maximum number of numbered names to try for one file.
     private static let numberedNames = 1000
-    private static let slash = UInt8(ascii: "/"), dot = UInt8(ascii: ".")
+    private static let slash = UInt8(ascii: "/")
+    private static let dot = UInt8(ascii: ".")
 
     let directories: [[UInt8]]
     let name: [UInt8]

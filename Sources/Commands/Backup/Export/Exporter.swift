@@ -30,8 +30,14 @@ package struct Exporter {
     private let filter: Filter
     private let output: Output
     private let console: any Console
-    private var taken = 0, saved = 0, present = 0, renamed = 0, simplified = 0
-    private var failedFiles = 0, failedVolumes = 0, damages = 0
+    private var taken = 0
+    private var saved = 0
+    private var present = 0
+    private var renamed = 0
+    private var simplified = 0
+    private var failedFiles = 0
+    private var failedVolumes = 0
+    private var damages = 0
     private var chunks: Set<FileID> = []
 
     package init(_ source: any ExportSource, filter: Filter, output: Output, console: any Console) {

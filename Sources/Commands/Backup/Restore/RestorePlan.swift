@@ -10,8 +10,10 @@ struct RestorePlan {
     private(set) var backups: [VolumeBackup]
     /// The volumes that the restore is going to create.
     private var absent: [VolumeID: ArrivingVolume] = [:]
-    /// The size of the volumes to create, and of those among them that have begun.
-    private var totalBytes: UInt64 = 0, begunBytes: UInt64 = 0
+    /// The size of the volumes to create.
+    private var totalBytes: UInt64 = 0
+    /// The size of the volumes whose creation has begun.
+    private var begunBytes: UInt64 = 0
     private var forecast = RoomForecast()
     private let run: RestoreRun
 

@@ -18,7 +18,8 @@ final class RemoteSite: SiteAccess {
     /// It doubles while a server is slow, because its first listing may be long and the link
     /// narrow.
     private static let questionTimeouts = Duration.seconds(5)...Duration.seconds(20)
-    private static let changeTimeout = Duration.seconds(30), copyTimeout = Duration.seconds(300)
+    private static let changeTimeout = Duration.seconds(30)
+    private static let copyTimeout = Duration.seconds(300)
 
     let name: String
     let masterList: MasterList

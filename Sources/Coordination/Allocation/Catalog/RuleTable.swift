@@ -2,8 +2,10 @@ package import Model
 
 /// The catalog's rules, of which at most one applies to a collection.
 package struct RuleTable: Sendable, Hashable {
-    /// The maximum number of rules, and of patterns among them.
-    package static let limit = 10_000, patternLimit = 100
+    /// The maximum number of rules.
+    package static let limit = 10_000
+    /// The maximum number of patterns among the rules.
+    package static let patternLimit = 100
     /// The limits, for messages.
     package static let limits =
         "there can be \(limit) rules, \(patternLimit) of them with a pattern"

@@ -20,7 +20,8 @@ struct RoomForecaster: Sendable {
 
     /// The room that all arriving volumes need on one disk type.
     private struct Need {
-        var bytes = 0.0, slots = 0.0
+        var bytes = 0.0
+        var slots = 0.0
         /// The total size of the plain volumes, counting one replica of each, by replication
         /// setting.
         var plain: [ReplicaPlacement: Double] = [:]

@@ -7,7 +7,8 @@ import ReplicaControl
 /// The sizes follow from `docs/reference/format.md`, for index pages that are full.
 struct Footprint {
     /// The bytes per file in an index, without and with fingerprints.
-    fileprivate static let entryBytes: UInt64 = 35, fingerprintedEntryBytes: UInt64 = 76
+    fileprivate static let entryBytes: UInt64 = 35
+    fileprivate static let fingerprintedEntryBytes: UInt64 = 76
     /// The bytes per file in a thin replica's table.
     private static let tableRowBytes: UInt64 = 48
 

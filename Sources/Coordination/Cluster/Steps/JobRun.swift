@@ -32,7 +32,7 @@ struct JobRun: Sendable {
     var written: Encoding?
     var verifiedEncodings: [EncodingID] = []
     /// The earlier upload that this job continues.
-    var resumed: UploadRun.Resumption?
+    var resumed: UploadRun.EarlierUpload?
     /// The SeaweedFS shards that this job has frozen.
     var frozen: [ObservedShard] = []
     /// The job's steps, including those that were planned while it ran.

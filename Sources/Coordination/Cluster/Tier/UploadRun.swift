@@ -5,7 +5,7 @@ import ReplicaControl
 /// Executes the steps that begin or resume an upload to the object store.
 struct UploadRun: Sendable {
     /// An earlier upload, and the member whose data file still begins with its bytes.
-    struct Resumption: Sendable {
+    struct EarlierUpload: Sendable {
         let encoding: Encoding
         let source: DirectoryID
     }
@@ -13,15 +13,15 @@ struct UploadRun: Sendable {
     let job: JobRun
 
     /// Returns the first of the members that can resume the last upload.
-    func find(among members: [DirectoryID]) async throws(StepError) -> Resumption? {
+    func find(among members: [DirectoryID]) async throws(StepError) -> EarlierUpload? {
         guard let encoding = try job.currentReplicas().row.encodings.lastUpload else { return nil }
         for member in members where try await describe(encoding, on: member) == encoding {
-            return Resumption(encoding: encoding, source: member)
+            return EarlierUpload(encoding: encoding, source: member)
         }
         return nil
     }
 
-    func run(from source: DirectoryID, resuming resumed: Resumption?) async throws(StepError)
+    func run(from source: DirectoryID, resuming resumed: EarlierUpload?) async throws(StepError)
         -> Encoding
     {
         if let resumed {

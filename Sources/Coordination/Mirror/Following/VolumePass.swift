@@ -22,8 +22,10 @@ struct SourceCursor: Sendable, Equatable {
 /// The files in which a volume still differs between the sites, although all its changes were
 /// copied.
 struct Remainder: Sendable {
-    /// The numbers of files that the standby may not replace, and that the source cannot read.
-    var disputed: UInt64 = 0, damaged: UInt64 = 0
+    /// The number of files that the standby may not replace.
+    var disputed: UInt64 = 0
+    /// The number of files that the source cannot read.
+    var damaged: UInt64 = 0
     /// Whether the sites differ in a file that has expired.
     var hasExpired = false
     /// The first of the disputed and damaged keys.

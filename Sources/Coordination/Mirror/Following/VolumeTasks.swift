@@ -14,8 +14,10 @@ final class VolumeTasks: Sendable {
         case counted(UInt64)
     }
 
-    /// The maximum number of tasks, and of heavy ones, which scan an index or change the catalog.
-    private static let limit = 64, heavyLimit = 8
+    /// The maximum number of tasks.
+    private static let limit = 64
+    /// The maximum number of tasks that scan an index or change the catalog.
+    private static let heavyLimit = 8
 
     private struct State {
         var running: [VolumeID: (task: Task<Void, Never>?, isHeavy: Bool)] = [:]

@@ -28,9 +28,10 @@ struct FileCopier: Sendable {
         }
     }
 
-    /// The most transfers that one volume has under way, and the fewest keys that justify another
-    /// one.
-    private static let lanes = 4, keysPerLane = 32
+    /// The most transfers that one volume has under way.
+    private static let lanes = 4
+    /// The fewest keys that justify another transfer.
+    private static let keysPerLane = 32
 
     var stream: RecordStream
     let target: SiteReplica

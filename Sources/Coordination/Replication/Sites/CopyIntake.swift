@@ -46,8 +46,10 @@ package final class CopyIntake: Sendable {
     /// A closure that replicates a copy on all members of its volume.
     package typealias Submit = @Sendable (FileCopy, Volume) async -> ChangeOutcome<ChangeReceipt>
 
-    /// The maximum number of unfinished records, and how long each waits for its next piece.
-    private static let partialLimit = 128, partialLifetime = Duration.seconds(600)
+    /// The maximum number of unfinished records.
+    private static let partialLimit = 128
+    /// How long an unfinished record waits for its next piece.
+    private static let partialLifetime = Duration.seconds(600)
     /// The maximum number of changes that one request has under way.
     private static let window = 64
 

@@ -22,7 +22,8 @@ package struct ArrivalPacer: Sendable {
     /// The numbers of answers in a row that said "blocked", and of questions in a row that failed.
     ///
     /// They carry over from volume to volume, so that a lasting obstacle is awaited only once.
-    private var blocked = 0, failures = 0
+    private var blocked = 0
+    private var failures = 0
 
     /// Creates a pacer; `copier` is a random number, and `notice` tells the operator about a wait.
     package init(

@@ -16,8 +16,10 @@ package struct MirrorFindings: Sendable, Hashable {
         }
     }
 
-    /// The maximum length of each list of volumes, and of the list of problems.
-    package static let volumeLimit = 100, problemLimit = 8
+    /// The maximum length of each list of volumes.
+    package static let volumeLimit = 100
+    /// The maximum length of the list of problems.
+    package static let problemLimit = 8
 
     /// The first of the volumes whose latest changes the standby lacks.
     package var pendingVolumes: [VolumeID] = []

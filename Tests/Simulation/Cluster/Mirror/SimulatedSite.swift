@@ -18,7 +18,9 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     /// The replication of the volumes that the mirror creates here.
     var replication: UInt8 = 0
     /// Until these times, the link drops all messages, holds them back, or drops and delays some.
-    var cutUntil: Ticks = 0, stallUntil: Ticks = 0, noiseUntil: Ticks = 0
+    var cutUntil: Ticks = 0
+    var stallUntil: Ticks = 0
+    var noiseUntil: Ticks = 0
     /// How long the next copy is under way.
     var nextCopyDelay: Ticks?
     /// The note in the masters' state.
