@@ -80,6 +80,24 @@ class Scratch:
             os.remove(self.path + ".log")
 
 
+PORT_CLAIMS = []
+atexit.register(lambda: [claim.close() for claim in PORT_CLAIMS])
+
+
+def claim_port(port):
+    """Keeps this and other checks from choosing a port again while its server is not listening."""
+    claim = socket.socket(socket.AF_UNIX)
+    try:
+        claim.bind(f"\0weed-test-port-{port}")
+    except OSError:
+        claim.close()
+        return False
+    PORT_CLAIMS.append(claim)
+    if len(PORT_CLAIMS) > 64:
+        PORT_CLAIMS.pop(0).close()
+    return True
+
+
 def free_ports():
     """Two ports, each free together with the port 10000 above it."""
 
@@ -93,7 +111,7 @@ def free_ports():
 
     for _ in range(200):
         pair = random.SystemRandom().sample(range(11000, 21000), 2)
-        if all(is_free(p) and is_free(p + 10000) for p in pair):
+        if all(is_free(p) and is_free(p + 10000) and claim_port(p) for p in pair):
             return pair
     fail("no free ports")
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import skips
 
+LOG_TAIL_LINES = 25
 POLL_SECONDS = 0.05
 STOP_SECONDS = 10
 # Swift Testing prints two lines for each test. They stay in the log, and the terminal shows the rest.
@@ -306,7 +307,11 @@ class Runner:
         width = max(map(len, self.results))
         print("", *(f"{name:{width}}  {result}" for name, result in self.results.items()), sep="\n")
         for name in self.names(Outcome.FAILED):
-            print(f"The log of {name} is {self.logs / name}.log")
+            log = self.logs / f"{name}.log"
+            print(f"The log of {name} is {log}")
+            # A CI system may keep only the end of the output, and none of the files.
+            for line in log.read_text(errors="replace").splitlines()[-LOG_TAIL_LINES:]:
+                print(f"    {line:.200}")
         if not self.record.is_tree_unchanged:
             print("Files were changed during the run, so its results may not hold for them.")
         if self.footnote:
