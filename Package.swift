@@ -353,7 +353,7 @@ let package = Package(
             name: "YearsSimulationTests",
             dependencies: [
                 "Allocation", "Cluster", "Locks", "Master", "MasterSupport", "Model", "Platform",
-                "ReplicaControl", "TestSupport",
+                "ReplicaControl", "Shards", "TestSupport",
             ], path: "Tests/Simulation/Years", swiftSettings: strict),
         .target(
             name: "CatalogSupport", dependencies: ["Allocation", "Model"],

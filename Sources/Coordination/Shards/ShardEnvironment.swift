@@ -86,19 +86,29 @@ package struct ShardRoom: Sendable {
     package var usableBytes: UInt64
     /// The last part of ``usableBytes``, whose use makes status warn of the disk.
     package var scarceBytes: UInt64
+    /// What the disk keeps free for vacuums, which new shards can raise; `nil` if that is fixed.
+    package var reserve: VacuumReserve?
     /// The free bytes that shards may take if they replace others, even on a full disk.
     package var borrowableBytes: UInt64
     /// Why the directory takes no new data, or `nil` if it does.
     package var refusal: String?
 
     package init(
-        usableBytes: UInt64, scarceBytes: UInt64 = 0, borrowableBytes: UInt64 = 0,
-        refusal: String? = nil,
-        isDraining: Bool = false
+        usableBytes: UInt64, scarceBytes: UInt64 = 0, reserve: VacuumReserve? = nil,
+        borrowableBytes: UInt64 = 0, refusal: String? = nil, isDraining: Bool = false
     ) {
         self.usableBytes = usableBytes
         self.scarceBytes = scarceBytes
+        self.reserve = reserve
         self.borrowableBytes = isDraining ? 0 : borrowableBytes
         self.refusal = refusal ?? (isDraining ? "is being drained" : nil)
+    }
+
+    /// Ranks the directory for a shard: 0 if it fits, 1 if status would warn, 2 if the disk would be full.
+    ///
+    /// `bytesLeft` remain of ``usableBytes``, and the encoding then has `shardBytes` here.
+    package func crowding(bytesLeft: UInt64, shardBytes: UInt64) -> Int {
+        if let reserve, bytesLeft < reserve.growth(withShardsOf: shardBytes) { return 2 }
+        return bytesLeft < scarceBytes ? 1 : 0
     }
 }

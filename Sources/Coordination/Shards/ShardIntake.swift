@@ -58,7 +58,9 @@ final class ShardIntake: Sendable {
                 }
                 let stored = siblings.count { $0 == directory.number }
                 let incoming = own.values.count { $0.id.encoding == name.id.encoding }
-                let crowding = free - format.fileSize < room.scarceBytes ? 1 : 0
+                let crowding = room.crowding(
+                    bytesLeft: free - format.fileSize,
+                    shardBytes: UInt64(stored + incoming + 1) * format.fileSize)
                 choices.append((directory, crowding, stored + incoming, free))
             }
             let best = choices.min {

@@ -31,6 +31,9 @@ package struct VacuumReserve: Sendable, Hashable {
             shards: directories.reduce(0) { $0 + $1.shards })
     }
 
+    /// Returns by how much the reserve grows if one volume has `bytes` of shards here.
+    package func growth(withShardsOf bytes: UInt64) -> UInt64 { bytes - min(bytes, shards) }
+
     /// Returns the size at which a volume counts as full on a disk of `bytes`, even below its size
     /// limit.
     ///

@@ -129,6 +129,7 @@ struct ServerShardEnvironment: ShardEnvironment {
         let space = directories.store.space(inDirectory: directory)
         return ShardRoom(
             usableBytes: space.usable, scarceBytes: space.usable - space.headroom,
+            reserve: space.reserve,
             borrowableBytes: maintenanceRefusal == nil ? space.free : 0,
             refusal: maintenanceRefusal ?? directories.all[directory].stall
                 ?? store.directoryStatuses[directory].problem,

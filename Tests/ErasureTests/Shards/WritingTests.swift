@@ -80,6 +80,15 @@ import Testing
         try write()
     }
 
+    @Test(arguments: [false, true])
+    func aShardAvoidsADiskThatItsReserveWouldFill(isReserved: Bool) throws {
+        let size = all.sample.format.fileSize
+        let reserve = VacuumReserve(shards: isReserved ? size : 0)
+        empty.rooms[1] = ShardRoom(usableBytes: size * 3 / 2, reserve: reserve)
+        _ = try all[0].host.perform(all.rebuild([0, 1], to: 6))
+        #expect(empty.files.count { $0.hasPrefix("/1/") } == (isReserved ? 1 : 0))
+    }
+
     @Test func theSpaceOfAnIncomingShardCountsOnce() throws {
         let size = all.sample.format.fileSize
         empty.rooms = [ShardRoom(usableBytes: 2 * size), ShardRoom(usableBytes: 0)]

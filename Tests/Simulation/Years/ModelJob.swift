@@ -1,3 +1,4 @@
+import Shards
 import Allocation
 import Model
 import ReplicaControl
@@ -319,9 +320,16 @@ final class ModelJob {
             shard.size = encoding.shardSize + encoding.shardSize / 1000
             shard.nonce = cluster.newID()
             func rank(_ disk: ModelDisk) -> (Int, Int, Int64) {
-                (
-                    isReplacing(shard, on: disk) || disk.space.headroom >= shard.size ? 0 : 1,
-                    disk.shards.keys.count { $0.encoding == encoding.id },
+                let space = disk.space
+                let held = disk.shards.keys.count { $0.encoding == encoding.id }
+                let offered = ShardRoom(
+                    usableBytes: space.usable, scarceBytes: space.usable - space.headroom,
+                    reserve: space.reserve)
+                let crowding = offered.crowding(
+                    bytesLeft: space.usable - min(space.usable, shard.size),
+                    shardBytes: UInt64(held + 1) * shard.size)
+                return (
+                    isReplacing(shard, on: disk) ? 0 : crowding, held,
                     -Int64(room(on: disk, for: shard))
                 )
             }
