@@ -13,6 +13,8 @@ final class MergeLog {
         /// The append time of each key's last change; `nil` once a compaction has dropped it.
         let times: [Ticks?]
         let isMember: Bool
+        /// Whether its stored epoch is from masters that have lost their state, and so shows no order.
+        let hasForeignEpoch: Bool
         let isIncomplete: Bool
         let rolledBackAt: Ticks?
     }
@@ -71,6 +73,9 @@ final class MergeLog {
                 disk: server.machine.diskNumber, contents: contents,
                 times: server.outage.bypassed { contents.indices.map(volume.timeOfLastChange) },
                 isMember: history.row?[server.machine.directory] == .member,
+                hasForeignEpoch: status.storedEpoch != 0
+                    && ReplicaEvidence.storedEpoch(
+                        status, authority: world.register.catalog.authority) == nil,
                 isIncomplete: status.isIncomplete,
                 rolledBackAt: history.rollbacks[server.machine.directory])
         }
@@ -109,7 +114,9 @@ final class MergeLog {
             if right.contains(where: { $0.times[key] == nil }),
                 right.allSatisfy({ ($0.times[key] ?? .min) <= won })
             {
-                let isShown = merge.usesEpochs && merge.participants.allSatisfy(\.isMember)
+                let isShown =
+                    merge.usesEpochs
+                    && merge.participants.allSatisfy { $0.isMember && !$0.hasForeignEpoch }
                 if isShown { continue }
                 return .compactedDelete
             }

@@ -154,6 +154,8 @@ final class Takeover {
         world.tell("\(server.name): \(operation.text) is in SeaweedFS's journals")
         world.coverage.count("deletes in SeaweedFS's shards")
         acknowledged[key] = operation
+        // A restored disk can undo a conversion, and the next one reads this delete.
+        if !world.machines.contains(where: { $0.has(id) }) { converted = nil }
         converted.map(check)
         return true
     }

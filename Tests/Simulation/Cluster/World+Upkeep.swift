@@ -88,6 +88,7 @@ extension World {
     func checkAudit(_ change: CatalogChange, by proposer: Leader) {
         guard case .put(let row) = change, row.hasDiverged,
             proposer.catalog[row.id]?.mode == .epochs,
+            proposer.catalog[row.id]?.revision == row.revision,
             row.id != divergedVolume
         else { return }
         // The leader sees the removal of a member only while the volume lacks one.
