@@ -78,6 +78,50 @@ import Testing
         }
     }
 
+    @Test func aReconciledMemberDoesNotLoseToALaterSnapshot() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            for number in [1, 0] {
+                world.machines[number].takeBackup()
+                world.machines[0].server?.suspend(id)
+                try world.run(for: second)
+                try world.put(0, in: id, on: 0)
+            }
+            let wanted = world.contents(id, on: 0)
+            let epoch = world.register.catalog[id]?.memberEpoch
+            try world.restoreSnapshot(on: 1)
+            try world.wait(for: "the commit") { world.register.catalog[id]?.memberEpoch != epoch }
+            world.machines[1].stop()
+            try world.restoreSnapshot(on: 0)
+            world.machines[1].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 0) == wanted, "the last overwrite")
+        }
+    }
+
+    @Test func anUnfinishedCopyOutlivesTheRollbackOfItsSource() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            world.machines[0].takeBackup()
+            for number in [1, 0] {
+                try world.perform(.move(from: nil, to: world.key(number)), for: id)
+                try world.waitForOrder(id, on: [number])
+            }
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            _ = try? world.perform(.move(from: nil, to: world.key(2)), for: id) {
+                guard world.holders(of: id) == [0, 2] else { return }
+                for number in [0, 2] { world.machines[number].stop() }
+            }
+            try world.restoreSnapshot(on: 0)
+            try world.run(for: 2 * second)
+            _ = try? world.perform(.setReplication(.init(stored: 1)), for: id)
+            world.machines[2].start()
+            try world.followAdvice(for: id)
+            try world.expect(world.contents(id, on: 0) == wanted, "the overwrite")
+        }
+    }
+
     @Test(arguments: [false, true])
     func aPowerCutDoesNotMakeAMemberLoseToARestoredOne(isOfEarlierRelease: Bool) {
         World.play(racks: [2], seeds: 1...6) { world in

@@ -19,6 +19,23 @@ import Testing
         }
     }
 
+    @Test func aLateCopyOfAVolumesFirstMoveIsCleanedUp() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let id = try world.makeVolume(0, on: [0])
+            let target = world.machines[1]
+            _ = try? world.perform(.move(from: nil, to: nil), for: id) {
+                if world.register.catalog[id]?[target.directory] == .joining { target.stop() }
+            }
+            target.start()
+            try world.wait(for: "the end of the move") {
+                world.register.catalog[id]?[target.directory] == .retired
+            }
+            target.server?.copy(id, from: world.machines[0], isHeld: true) { _ in }
+            try world.wait(for: "the copy") { world.holders(of: id) == [0, 1] }
+            try world.waitForOrder(id, on: [0])
+        }
+    }
+
     /// Runs a script on a volume with three thin replicas, which must still be encoded afterwards.
     private func playEncoded(
         catching plants: [Plant] = [], sourceLocation: SourceLocation = #_sourceLocation,

@@ -152,14 +152,17 @@ extension Checker {
     ///
     /// A tool's copy looks the same until it asks to join, so each gets ``joiningTime`` for that.
     private mutating func listLateCopies(_ row: inout VolumeRow) {
+        let evidence = ReplicaEvidence(set)
+        // A lone member that has never had an epoch cannot vouch, but has no predecessor either.
+        let isCurrent = evidence.doesMemberVouch || (row.mode == .single && row.memberEpoch == 0)
         let late = set.unlisted.filter {
             $0.isHeld && $0.status?.wasActive == false && row[$0.directory] == .retired
-                && ReplicaEvidence(set).provesStale($0)
+                && isCurrent && evidence.hasKnownHistory($0)
         }
         note.lateCopySince = late.isEmpty ? nil : note.lateCopySince ?? now
         guard let since = note.lateCopySince, note.hasReached(since + Checker.joiningTime, now: now)
         else { return }
-        for copy in late { row.recordStale(copy.directory) }
+        row.expectCopy(in: late.map(\.directory))
     }
 
     private mutating func dropVanished(_ row: inout VolumeRow) {

@@ -260,7 +260,13 @@ struct Reconfiguration: Sendable {
             if endsRoles {
                 row.unlistFormerMembers()
                 // If the members have never changed, no other replica can have been encoded.
-                if row.memberEpoch > 0 { row.forgetEncodings(unusedBy: set.members) }
+                if row.memberEpoch > 0 {
+                    row.forgetEncodings(unusedBy: set.members)
+                    // The members were rolled back, so even an unfinished copy may be newer.
+                    for copy in row.directories(.joining) where copy != added?.directory {
+                        row.unlist(copy)
+                    }
+                }
             }
             // No member can vouch before the volume has resumed, and any may be rolled back until then.
             if let resumption, !hasResumed {
@@ -351,8 +357,7 @@ struct Reconfiguration: Sendable {
         // with a comparison that skips those files.
         for other in members.dropFirst() where other.digest != members[0].digest && !differs {
             for (one, two) in [(members[0], other), (other, members[0])] where !differs {
-                let peers = [two.replica.peer(fence: epoch)].compactMap(\.self)
-                differs = try await job.direct(one.replica, .compare(with: peers)).files > 0
+                differs = try await mayHaveUniqueFiles(one.replica, beside: two.replica, in: epoch)
             }
         }
         guard differs else { return true }
@@ -364,6 +369,19 @@ struct Reconfiguration: Sendable {
         }
         try await enterCompatibility(applying: MemberChange(), hasDiverged: true)
         return false
+    }
+
+    private func mayHaveUniqueFiles(
+        _ one: ObservedReplica, beside other: ObservedReplica, in epoch: Epoch
+    ) async throws(StepError) -> Bool {
+        let peers = [other.peer(fence: epoch)].compactMap(\.self)
+        do {
+            return try await job.direct(one, .compare(with: peers)).files > 0
+        } catch {
+            // Shards or objects may be gone for good, and every retry would keep the members fenced.
+            guard error.kind == .failed, one.base != nil || other.base != nil else { throw error }
+            return true
+        }
     }
 
     // MARK: 3. Reconcile
@@ -495,7 +513,7 @@ struct Reconfiguration: Sendable {
             members, leaving: fence.members + absorbed, row, in: epoch, currentFor: currentFor)
     }
 
-    /// Tells the members to store the epoch on disk, if a member is added or former members exist.
+    /// Tells the members to store the epoch on disk, if one is new or outdated, or others have left.
     ///
     /// After a crash, the stored epoch proves that a member has the former members' changes.
     /// `excludes` means that the commit will list a merged non-member as a former member.
@@ -514,7 +532,10 @@ struct Reconfiguration: Sendable {
         let hasUnusedShards =
             !set.row.formerMembers.isEmpty && set.row.encodings.listed.count > set.bases.count
         let needsProof = hasFormerMembers || hasUnusedShards || set.row.resumption != nil
-        guard excludes || needsProof || added != nil else { return }
+        // A member that has just caught up would still look outdated after a restart.
+        let all = members.map(\.replica)
+        let hasOutdated = all.contains { ReplicaEvidence(set).isOutdated($0, beside: all) }
+        guard excludes || needsProof || hasOutdated || added != nil else { return }
         let results = await members.inParallel { member throws(StepError) in
             try await job.direct(member.replica, .storeEpoch, epoch: epoch)
         }

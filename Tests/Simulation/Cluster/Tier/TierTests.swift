@@ -294,6 +294,26 @@ import Testing
         }
     }
 
+    @Test func newMastersTakeChangesBesideASnapshotWhoseObjectsWerePruned() {
+        World.play(racks: [2], seeds: 1...1, repairDelay: .seconds(10), hasErasure: true) { world in
+            let tier = TierOperator(world)
+            world.tier = tier
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.complete(.tier, for: id)
+            world.machines[1].takeBackup()
+            try world.complete(.decode(force: false), for: id)
+            try world.put(0, in: id, on: 0)
+            try world.run(for: 2 * second)
+            tier.prune()
+            world.recoverMasters(from: MasterState())
+            try world.restoreSnapshot(on: 1)
+            try world.run(for: 60 * second)
+            world.change(1, of: id, on: world.servers(with: id)[0], isDelete: true) { _ in }
+            try world.wait(for: "the delete") { world.contents(id, on: 1)?[1] == .absent }
+            try world.settle()
+        }
+    }
+
     @Test func aStaleReplicaWithLostObjectsStillSuppliesItsLocalFiles() {
         World.play(racks: [2], seeds: 1...1, repairDelay: .seconds(900), hasErasure: true) {
             world in
