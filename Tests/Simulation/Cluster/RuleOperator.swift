@@ -178,7 +178,8 @@ final class RuleOperator: @unchecked Sendable {
     func finish() throws(Violation) {
         // A job that fails on damage is tried again after its back-off.
         finished = world.oracle.ids.filter { world.health(of: $0)?.has(.damaged) != true }
-        for id in world.oracle.ids where report(of: id).obstacle != nil {
+        for obstacle in world.oracle.ids.compactMap({ report(of: $0).obstacle }) {
+            world.tell("the rules list an obstacle for \(obstacle)")
             world.coverage.count("listed obstacles")
         }
         try world.run(for: 10 * second)
