@@ -16,8 +16,8 @@ final class RuleOperator: @unchecked Sendable {
     private var lastRule: CollectionRule?
     /// The jobs that were checked, by term and id.
     private var checked: Set<[Int]> = []
-    /// The volumes that may get no further step.
-    private var finished: [VolumeID] = []
+    /// The number of files that each volume had when it settled.
+    private var finished: [VolumeID: UInt64] = [:]
 
     init(_ world: World) { self.world = world }
 
@@ -110,7 +110,10 @@ final class RuleOperator: @unchecked Sendable {
                 }
                 world.disturbJob(of: job.volume, on: nil)
             }
-            if finished.contains(job.volume) {
+            // The expiry of small files can make a volume worth encoding.
+            if let files = finished[job.volume],
+                job.kind != .encode || fileCount(of: job.volume) >= files
+            {
                 world.fail(17, "volume \(job.volume) gets another \(job.kind)")
             }
             let members = ReplicaSet(job.volume, in: leader.map)?.members ?? []
@@ -131,6 +134,10 @@ final class RuleOperator: @unchecked Sendable {
                 )
             }
         }
+    }
+
+    private func fileCount(of id: VolumeID) -> UInt64 {
+        world.leader?.map.replicas(of: id).map(\.info.files).max() ?? 0
     }
 
     /// Returns what `weed collection rules` shows for one volume.
@@ -177,7 +184,9 @@ final class RuleOperator: @unchecked Sendable {
     /// The rules are then removed.
     func finish() throws(Violation) {
         // A job that fails on damage is tried again after its back-off.
-        finished = world.oracle.ids.filter { world.health(of: $0)?.has(.damaged) != true }
+        for id in world.oracle.ids where world.health(of: id)?.has(.damaged) != true {
+            finished[id] = fileCount(of: id)
+        }
         for obstacle in world.oracle.ids.compactMap({ report(of: $0).obstacle }) {
             world.tell("the rules list an obstacle for \(obstacle)")
             world.coverage.count("listed obstacles")
