@@ -25,6 +25,8 @@ final class FileVersion: @unchecked Sendable {
     var isReleased = false
     /// Whether a copy of it may still arrive, which its sender has given up.
     var isStray = false
+    /// Whether a copy of it has arrived, other than a stray one after the primary lost it.
+    var wasCopiedInTime = false
     /// Whether it is a delete that has found its file.
     var hasRemovedFile = false
     /// The servers that have stored it for its client.
@@ -134,6 +136,7 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     func checkCopy(of key: NeedleKey, in volume: Volume, over old: FileVersion?) {
         let new = version(of: key, in: volume)
         mirror.count(new == nil ? "copied deletes" : "copied files")
+        if let new, !new.isLost || !new.isStray { new.wasCopiedInTime = true }
         if let site = guardedSite,
             site.world.servers(with: volume.id).contains(where: { $0.volumes[volume.id] === volume }
             )
@@ -173,6 +176,10 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
         else { return }
         // The standby may repeat both steps of the primary, and invariant 1 limits the time between them.
         if old.wasUndone, new == nil { return mirror.count("copies of undone writes") }
+        // The sites may have been equal without the file when its abandoned copy arrived.
+        if old.isLost, old.isStray, !old.wasCopiedInTime {
+            return mirror.count("late copies of lost files")
+        }
         let later = (histories[old.file] ?? []).filter {
             $0.number > old.number || $0.acknowledgedAt == nil
         }
