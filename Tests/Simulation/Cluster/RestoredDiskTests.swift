@@ -208,6 +208,26 @@ import Testing
         }
     }
 
+    @Test func aLoneReplicaThatIsRestoredDuringItsMoveKeepsItsLaterChanges() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(0, on: [0])
+            world.machines[0].takeBackup()
+            world.submit(.move(from: nil, to: world.key(1)), id)
+            try world.wait(for: "the last step before the commit") {
+                world.machines[1].directives.last?.directive.action == .storeEpoch
+            }
+            world.machines[1].server?.frozenUntil = world.now + 8 * second
+            try world.restoreSnapshot(on: 0)
+            try world.run(for: 3 * second)
+            try world.put(0, in: id, on: 0)
+            let wanted = world.contents(id, on: 0)
+            try world.run(for: 20 * second)
+            try world.expect(world.health(of: id)?.isHealthy == false, "a report")
+            try world.followAdvice(for: id)
+            try world.expect(world.contents(id, on: 1) == wanted, "the overwrite")
+        }
+    }
+
     @Test func aRestoredCatalogKeepsAMemberThatWasGivenUpSince() {
         World.play(racks: [3], seeds: 1...3) { world in
             let id = try world.makeVolume(1, on: [0, 1])

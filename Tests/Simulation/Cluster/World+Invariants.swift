@@ -117,8 +117,10 @@ extension World {
             suspension = isTolerated ? nil : .noCurrentMember
             for machine in suspects {
                 guard let status = machine.server?.status(id) else { continue }
+                // A snapshot also undoes the fence of a lone member, and the leader may still commit.
+                let mayBeFenced = row.epoch > row.memberEpoch && !row.directories(.joining).isEmpty
                 let isReconciled =
-                    row.mode == .single
+                    (row.mode == .single && !mayBeFenced)
                     || (status.epoch == row.memberEpoch
                         && [.fenced, .active].contains(status.phase))
                 if isReconciled { history.rolledBack.remove(machine.directory) }
