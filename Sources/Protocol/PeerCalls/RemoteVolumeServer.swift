@@ -129,8 +129,9 @@ package struct RemoteVolumeServer: Sendable {
     package func vacuumCommit(
         _ id: VolumeID
     ) async throws(PeerError) -> (isReadOnly: Bool, size: UInt64) {
+        // The commit first copies all changes that were made while the replicas were compacted.
         let response = try await channels.call(
-            address, timeout: Self.changeTimeout, Methods.vacuumVolumeCommit,
+            address, timeout: Self.compactionTimeout, Methods.vacuumVolumeCommit,
             .with { $0.volumeID = id })
         return (response.isReadOnly, response.volumeSize)
     }
