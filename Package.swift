@@ -59,13 +59,13 @@ let package = Package(
         cold(
             "Commands/Program",
             [
-                "Access", "AdminClient", "AdminDocuments", "Allocation", "Backup", "Bytes",
-                "CRuntime", "Cluster", "ClusterClient", "ClusterCommands", "CommandSupport",
-                "Flags", "HTTPClient", "HTTPServer", "Images", "LMDB", "Locks", "Log", "Master",
-                "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model", "Needles", "PeerCalls",
-                "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "S3",
-                "Security", "Sockets", "StorageCommands", "Volume", "VolumeAPI", "VolumeCopy",
-                "WireMessages",
+                "Access", "AdminClient", "AdminDocuments", "Backup", "BucketMessages", "Buckets",
+                "Bytes", "CRuntime", "Cluster", "ClusterClient", "ClusterCommands",
+                "CommandSupport", "Flags", "Gateway", "HTTPClient", "HTTPServer", "Images", "LMDB",
+                "Locks", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
+                "Needles", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
+                "ReplicaControl", "S3", "Security", "Sockets", "StorageCommands", "Volume",
+                "VolumeAPI", "VolumeCopy", "WireMessages",
             ]),
         library(
             "Commands/StorageCommands",
@@ -99,27 +99,34 @@ let package = Package(
         library(
             "Admin/VolumeAPI",
             [
-                "Access", "Bytes", "ClusterClient", "Erasure", "HTTPClient", "HTTPServer", "Images",
-                "Locks", "Log", "MasterClient", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
-                "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets", "Volume",
-                "VolumeCopy", "WireMessages",
+                "Access", "BucketStorage", "Bytes", "ClusterClient", "Erasure", "HTTPClient",
+                "HTTPServer", "Images", "Locks", "Log", "MasterClient", "Metrics", "Model",
+                "Needles", "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication",
+                "Shards", "Sockets", "Volume", "VolumeCopy", "WireMessages",
             ]),
 
         // MARK: Servers and clients
         library(
             "Master",
             [
-                "Access", "Allocation", "Bytes", "Cluster", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Locks", "Log", "Metrics", "Model", "Pages", "PeerCalls", "Platform",
-                "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "Allocation", "BucketMessages", "Bytes", "Cluster", "ClusterClient",
+                "HTTPClient", "HTTPServer", "Locks", "Log", "Metrics", "Model", "Pages",
+                "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode", "ReplicaControl",
+                "Sockets", "WireMessages",
             ]),
         library(
             "Volume",
             [
-                "Access", "Bytes", "CGzip", "Digests", "Erasure", "HTTPClient", "HTTPServer",
-                "Images", "Locks", "Log", "Metrics", "Model", "Needles", "Pages", "PeerCalls",
-                "Platform", "RPC", "ReplicaControl", "Replication", "Shards", "Sockets",
-                "WireMessages",
+                "Access", "BucketMessages", "BucketStorage", "Bytes", "CGzip", "Digests", "Erasure",
+                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model", "Needles",
+                "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
+                "Sockets", "WireMessages",
+            ]),
+        library(
+            "Gateway",
+            [
+                "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
+                "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "Platform", "S3", "Sockets",
             ]),
         library(
             "Commands/Backup",
@@ -151,6 +158,13 @@ let package = Package(
             ["Locks", "Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
+        library("Coordination/Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"]),
+        library(
+            "Coordination/BucketStorage",
+            [
+                "BucketMessages", "Bytes", "Digests", "LMDB", "Locks", "Model", "Needles",
+                "Platform", "ReplicaControl", "Replication",
+            ]),
         library("Coordination/Mirror", ["Locks", "Model", "ReplicaControl", "Replication"]),
         library(
             "Coordination/Cluster", ["Allocation", "Locks", "Model", "Platform", "ReplicaControl"]),
@@ -180,8 +194,8 @@ let package = Package(
         library(
             "Network/S3",
             [
-                "Bytes", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model", "Platform",
-                "Sockets",
+                "Bytes", "CExpat", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model",
+                "Platform", "Sockets",
             ]),
         confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
         confined(
@@ -190,6 +204,7 @@ let package = Package(
         library("Network/Access", ["Digests", "Locks", "Platform", "Sockets"]),
         confined("Network/Sockets", ["Bytes", "COpenSSL", "CPosix", "Locks", "Platform"]),
         cold("Protocol/AdminDocuments", ["Model", "ReplicaControl"]),
+        library("Protocol/BucketMessages", ["Bytes", "Digests", "Model"]),
         library("Protocol/ReplicaControl", ["Model"]),
         .target(
             name: "WireMessages", path: "Sources/Protocol/WireMessages", exclude: ["Protos"],
@@ -218,6 +233,9 @@ let package = Package(
         library("Support/Locks", ["CPosix"]),
 
         // MARK: C libraries
+        .systemLibrary(
+            name: "CExpat", path: "Sources/C/CExpat", pkgConfig: "expat",
+            providers: [.apt(["libexpat1-dev"])]),
         .target(name: "CGzip", path: "Sources/C/CGzip", linkerSettings: [.linkedLibrary("z")]),
         .target(name: "CImages", path: "Sources/C/CImages"),
         .systemLibrary(
@@ -247,10 +265,10 @@ let package = Package(
         .testTarget(
             name: "ClusterSimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "Cluster", "DiskSupport", "Erasure", "Locks", "Log",
-                "Master", "MasterClient", "MasterSupport", "Mirror", "Model", "Needles",
-                "PeerCalls", "Platform", "ReplicaControl", "Replication", "Shards", "TestSupport",
-                "WireMessages",
+                "Allocation", "BucketMessages", "BucketStorage", "Buckets", "Bytes", "Cluster",
+                "Digests", "DiskSupport", "Erasure", "Locks", "Log", "Master", "MasterClient",
+                "MasterSupport", "Mirror", "Model", "Needles", "PeerCalls", "Platform",
+                "ReplicaControl", "Replication", "Shards", "TestSupport", "WireMessages",
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests(
             "ClusterTests", ["Allocation", "CatalogSupport", "Cluster", "Model", "ReplicaControl"]),
@@ -268,6 +286,12 @@ let package = Package(
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
                 "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication",
                 "Shards", "TestSupport", "Volume", "WireMessages",
+            ]),
+        tests(
+            "GatewayTests",
+            [
+                "BucketMessages", "BucketStorage", "Bytes", "Gateway", "Model", "Platform",
+                "TestSupport",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),

@@ -7,7 +7,7 @@ import Testing
         (FileID(volume: 44, key: 0x75, cookie: 0x7867_4256), "44,7578674256"),
         (FileID(volume: 5, key: 0x100, cookie: 0), "5,010000000000"),
         (FileID(volume: .max, key: .max, cookie: .max), "4294967295,ffffffffffffffffffffffff"),
-        (FileID(volume: 1, key: 0, cookie: 7), "1,00000007"),
+        (FileID(volume: 1, key: 0, cookie: 7), "1,0000000007"),
     ])
     func text(_ fid: FileID, _ text: String) {
         #expect(fid.description == text)

@@ -187,7 +187,7 @@ struct CommandLineServerTests {
     @Test(
         "flags of SeaweedFS for what is not here are refused with the reason",
         arguments: [
-            "-s3=true", "-webdav", "-sftp", "-iam", "-mq.broker",
+            "-webdav=true", "-sftp", "-iam", "-mq.broker",
         ])
     func refusedFlags(flag: String) {
         let name = flag.split(separator: "=")[0]

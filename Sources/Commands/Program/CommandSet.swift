@@ -14,7 +14,7 @@ enum CommandSet {
                 VolumeCommand.command.summarized(
                     as: "List, verify, move, repair or delete volumes."),
                 ClusterCommandSet.collection, RaftCommand.command, MirrorCommand.command,
-                TierCommand.command,
+                TierCommand.command, SweepCommand.group,
             ]),
         Command.topic(
             "Backup",
@@ -31,5 +31,7 @@ enum CommandSet {
             ]),
     ].flatMap(\.self)
 
-    static let servers = [ServerCommand.command, MasterCommand.command, VolumeCommand.command]
+    static let servers = [
+        ServerCommand.command, MasterCommand.command, VolumeCommand.command, GatewayCommand.command,
+    ]
 }

@@ -28,12 +28,10 @@ package enum Weed {
         commands: CommandSet.all,
         absent: [
             "filer": "the filer is not supported; \(filerAdvice)",
-            "s3": "the S3 gateway is not supported; \(filerAdvice)",
             "mount": "mounting is not supported; \(filerAdvice)",
             "health": "use `weed status`",
             "member": "use `weed raft` to list, add or remove masters",
             "node": "`weed status` lists the servers, and `weed drain` empties one",
-            "bucket": "use `weed collection`",
             "snapshot": "use `weed backup` and `weed restore`",
             "ls": "use `weed collection list`, `weed volume list` or `weed volume files`",
             "cp": "use `weed upload` and `weed download`",

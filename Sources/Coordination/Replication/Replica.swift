@@ -91,6 +91,8 @@ final class Replica: Sendable {
 
     let volume: Volume
     let openedAt: Duration
+    /// The value is `nil` unless the volume has hashed keys.
+    let follower: ChangeFollower?
     let state: Mutex<State>
     /// The wall-clock time at which all members were last known to accept changes.
     let confirmedAt = Atomic<UInt64>(0)
@@ -98,6 +100,7 @@ final class Replica: Sendable {
     init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
         self.volume = volume
         openedAt = now
+        follower = volume.holdsNames ? ChangeFollower() : nil
         var state = State(signal: volume.changeSignal, status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
         state.currentSince = now

@@ -31,7 +31,7 @@ extension ReplicaHost {
                 if reconciliation.rule == .merge { state.partialKeys = nil }
             }
             (reply.files, reply.displaced) = try await reconciler(replica, fencedBy: directive)
-                .run(reconciliation)
+                .run(reconciliation, follower: replica.follower)
         case .prepare:
             try await environment.run(for: replica.volume.id, isLong: true) {
                 try replica.volume.prepareFingerprints()

@@ -26,6 +26,17 @@ extension ReplicaHost {
             && volume.replicaFile?.peers.isEmpty == false
     }
 
+    /// Returns the epoch in which a replica takes changes, with its other members; `nil` if it takes none.
+    package func activeEpoch(of volume: Volume) -> (epoch: UInt64, peers: [String])? {
+        replica(volume)?.state.withLock { state in
+            switch state.status.phase {
+            case .active: (state.stampEpoch, state.peers)
+            case .single: (state.status.epoch, [])
+            default: nil
+            }
+        }
+    }
+
     /// Whether a replica is known to be a member of its volume.
     package func isMember(_ volume: Volume) -> Bool {
         replica(volume)?.state.withLock { state in

@@ -50,6 +50,7 @@ enum AssignAttempt {
     /// The collection has a quota, and a new leader does not know all its volumes yet.
     case notCounted
     case overQuota(bytes: UInt64, quota: UInt64)
+    case reserved(String)
     case notPrimary
     case notLeading
 }
@@ -70,6 +71,8 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     case overQuota(collection: String, bytes: UInt64, quota: UInt64)
     /// The cluster is the standby of a mirror, or is fenced.
     case notPrimary(String)
+    /// The collection belongs to a bucket.
+    case reserved(String)
     /// Too many requests wait for volumes.
     case overloaded(limit: Int)
     case notLeader(cause: String)
@@ -94,7 +97,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
                 + "\(Quantity.size(quota)): delete files, or raise the quota"
         case .overloaded(let limit):
             "\(limit) requests are already waiting for new volumes: try again"
-        case .notPrimary(let reason): reason
+        case .notPrimary(let reason), .reserved(let reason): reason
         case .notLeader(let cause): "this master is not the leader: \(cause)"
         case .log(let error): "\(error)"
         }
@@ -104,7 +107,7 @@ enum AssignRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     fileprivate var isLackOfVolumes: Bool {
         switch self {
         case .noFreeSlots, .unavailable, .growing, .impossible: true
-        case .warmingUp, .overQuota, .notPrimary, .overloaded, .notLeader, .log: false
+        case .warmingUp, .overQuota, .notPrimary, .reserved, .overloaded, .notLeader, .log: false
         }
     }
 
@@ -128,6 +131,9 @@ extension MasterShared {
         time: UInt64 = CoarseClock.nanoseconds
     ) -> AssignAttempt {
         guard topology.servesClients else { return .notPrimary }
+        if request.layout.hasBucketName, let reason = bucketRefusal(of: request.layout) {
+            return .reserved(reason)
+        }
         let found: Int?
         if topology.catalog.rules.isEmpty {
             found = topology.layouts.find(request.layout.key)
@@ -295,6 +301,7 @@ extension MasterCore {
                 if let reason = shared.withLock({ $0.topology.catalog.site.state.refusal() }) {
                     throw .notPrimary(reason)
                 }
+            case .reserved(let reason): throw .reserved(reason)
             case .notLeading: throw .notLeader(cause: whyNotLeader)
             case .overQuota(let bytes, let quota):
                 throw .overQuota(

@@ -8,6 +8,11 @@ package struct RequestedLayout: Sendable {
     /// Which settings the request has left open.
     private var lacks = (replication: false, ttl: false, diskType: false)
 
+    /// Whether an S3 gateway asks, which alone gets ids in a bucket's collection.
+    private(set) var isForBucket = false
+    /// Whether the collection has a name that a bucket's would have.
+    private(set) var hasBucketName = false
+
     /// Whether the request leaves both the replication and the disk type to the cluster.
     var usesDefaultPlacement: Bool { lacks.replication && lacks.diskType }
 
@@ -18,6 +23,14 @@ package struct RequestedLayout: Sendable {
     init(defaultReplication: ReplicaPlacement) {
         key = LayoutKey(replication: defaultReplication)
         lacks = (true, true, true)
+    }
+
+    /// Creates a request for a bucket's data, to which the TTL of a rule does not apply.
+    init(bucket: BucketName, defaultReplication: ReplicaPlacement) {
+        key = LayoutKey(collection: bucket.dataCollection, replication: defaultReplication)
+        lacks = (true, false, true)
+        isForBucket = true
+        hasBucketName = true
     }
 
     /// Parses request parameters, of which the empty ones are left open.
@@ -41,6 +54,7 @@ package struct RequestedLayout: Sendable {
             throw ParameterError(description: "\(error)")
         }
         lacks = (replication.isEmpty, ttl.isEmpty, diskType.isEmpty)
+        hasBucketName = BucketName(collection: collection) != nil
     }
 
     /// Returns the settings under the collection's rule.

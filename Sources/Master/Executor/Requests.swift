@@ -53,6 +53,17 @@ extension MasterCore {
     ///
     /// Replicas on disconnected servers are deleted when those servers reconnect.
     package func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
+        if let bucket = newestCatalog.buckets.owner(of: name) {
+            throw PeerError(
+                .refused,
+                "collection \(name) is kept: \(bucket.refusal), as with `aws s3 rb --force s3://\(bucket)`"
+            )
+        }
+        return try await deleteVolumes(of: name)
+    }
+
+    /// Like ``deleteCollection(_:)``, but also for a collection of a bucket.
+    func deleteVolumes(of name: String) async throws(PeerError) -> Bool {
         await growth.awaitGrowths(of: name)
         let executor = try await requireExecutor()
         // Volumes created after this point belong to a new collection of the same name.

@@ -88,6 +88,13 @@ final class GrowthCoordinator: Sendable {
         return outcome
     }
 
+    /// Returns whether ``awaitGrowths(of:)`` would wait.
+    func isGrowing(_ collection: String) -> Bool {
+        growths.withLock {
+            $0.contains { $0.key.layout.collection.isExactly(collection) && !$0.value.isOverdue }
+        }
+    }
+
     /// Waits until a collection has no growth in flight, or until one times out.
     func awaitGrowths(of collection: String) async {
         while true {

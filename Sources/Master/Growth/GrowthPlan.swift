@@ -80,6 +80,8 @@ extension MasterShared {
         // One size for all servers keeps their rooms in proportion to their bytes.
         let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
         let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)
+        let needsSlot = !BucketName.holdsNames(plan.layout.collection)
+        let isForBucket = topology.catalog.buckets.owner(of: plan.layout.collection) != nil
         let candidates = topology.servers.values.map { server in
             var obstacle = failing[server.key]
             if plan.sparesFullDisks, server.isNearlyFull(disk) {
@@ -89,7 +91,11 @@ extension MasterShared {
             if let space = server.diskSpace[disk]?.free, space < plan.bytes {
                 obstacle = "\(server.url) has only \(Quantity.size(space)) free"
             }
-            let free = obstacle == nil ? server.free(disk) : 0
+            if !needsSlot, server.usableBytes(disk) == 0 { obstacle = server.whyFull(disk) }
+            if isForBucket, !server.supports(.buckets) {
+                obstacle = "\(server.url) runs SeaweedFS or a release without buckets"
+            }
+            let free = obstacle == nil ? server.free(disk, needsSlot: needsSlot) : 0
             let isOut = avoids && server.avoidedUntil != nil
             return PlacementCandidate(
                 key: server.key, url: server.url, dataCenter: server.dataCenter,
@@ -217,7 +223,10 @@ extension MasterShared {
         let limit = volumesWithinQuota(of: layout)
         guard asked <= 0 else { return min(limit, asked) }
         if let fixed = topology.fixedVolumeCount(of: layout) { return min(limit, fixed) }
-        guard !topology.isAging(layout) else { return 1 }
+        // A cluster may have thousands of buckets, most of them small.
+        guard !topology.isAging(layout),
+            topology.catalog.buckets.owner(of: layout.collection) == nil
+        else { return 1 }
         let others = topology.layouts.count { $0.volumeCount > 0 && $0.key != layout }
         let free = topology.free(layout.diskType)
         return min(

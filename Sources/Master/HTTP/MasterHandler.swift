@@ -82,6 +82,15 @@ struct MasterHandler: RequestHandler {
             withParameters(request, exchange) { parameters in
                 Task { await deleteFiles(parameters).sendLater(request, exchange) }
             }
+        case .bucket:
+            guard request.method == .post, !request.hasHeader("origin") else {
+                return Reply.methodNotAllowed("POST").send(request, exchange)
+            }
+            withParameters(request, exchange) { parameters in
+                Task {
+                    await BucketRequests(core: core).reply(parameters).sendLater(request, exchange)
+                }
+            }
         case .page, .ownPage, .volumePage, .filePage, .clusterReport:
             admin.show(route, request, exchange, showsCookies: showsCookies(request, exchange))
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .directories,
@@ -288,7 +297,7 @@ extension Reply {
     static func refusal(_ refusal: AssignRefusal, pretty: Bool) -> Reply {
         var reply = Reply.error(503, refusal.description, pretty: pretty)
         switch refusal {
-        case .noFreeSlots: reply.status = 406
+        case .noFreeSlots, .reserved: reply.status = 406
         case .growing, .unavailable, .overloaded, .log(.overloaded), .notLeader:
             reply.retryAfter = 1
         case .impossible:

@@ -12,6 +12,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
     case ids, placement, plan, backup, forgetBackup
     case collectionDelete, collectionInfo, rule, rules
     case submit, delete
+    /// The requests of S3 gateways.
+    case bucket
     case clusterStatus, clusterReport, clusterHealth, health, ready
     /// `page` is the leader's status page, or this master's if there is no leader.
     ///
@@ -40,7 +42,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .rule,
-            .rules, .clusterReport, .backup, .forgetBackup:
+            .rules, .clusterReport, .backup, .forgetBackup, .bucket:
             .leader
         case .clusterStatus, .clusterHealth, .health, .ready, .ownPage, .favicon,
             .statsCounter, .statsMemory, .statsTLS, .unclean, .unknown, .directories:
@@ -53,7 +55,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
             .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage,
-            .rules, .clusterReport:
+            .rules, .clusterReport, .bucket:
             true
         default: false
         }
@@ -71,7 +73,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .delete, .moves, .drains, .directories, .jobs, .replicas, .placement, .plan, .filePage,
             .rules, .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page,
             .ownPage, .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
-            .volumePage:
+            .volumePage, .bucket:
             false
         }
     }
@@ -82,7 +84,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
             .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .rule, .rules, .backup,
-            .forgetBackup:
+            .forgetBackup, .bucket:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
             .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
@@ -123,7 +125,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         ("/vol/ids", .ids), ("/vol/placement", .placement), ("/vol/plan", .plan),
         ("/vol/backup", .backup), ("/vol/backup/forget", .forgetBackup),
         ("/col/delete", .collectionDelete), ("/collection/info", .collectionInfo),
-        ("/col/rule", .rule), ("/col/rules", .rules),
+        ("/col/rule", .rule), ("/col/rules", .rules), ("/bucket", .bucket),
         ("/submit", .submit), ("/delete", .delete), ("/cluster/status", .clusterStatus),
         ("/cluster/report", .clusterReport),
         ("/cluster/healthz", .clusterHealth), ("/healthz", .health), ("/readyz", .ready),

@@ -391,7 +391,7 @@ extension RPCError {
                 message: "no volume server capacity registered yet for \(layout)")
         case .log(.overloaded): self.init(code: .resourceExhausted, message: "\(refusal)")
         // SeaweedFS's clients would retry a full quota for 30 s if it were `resourceExhausted`.
-        case .noFreeSlots, .overQuota, .notPrimary, .log:
+        case .noFreeSlots, .overQuota, .notPrimary, .reserved, .log:
             self.init(code: .unknown, message: "\(refusal)")
         case .growing, .unavailable, .impossible, .overloaded:
             self.init(code: .resourceExhausted, message: "\(refusal)")

@@ -12,6 +12,8 @@ struct MasterShared {
     var lastLeaderTerm: UInt64 = 0
     /// Increases with every heartbeat, commit and term, so that waiting tasks can detect a change.
     var stateVersion: UInt64 = 0
+    /// The buckets that are being created or deleted.
+    var busyBuckets: Set<BucketName> = []
     /// When this master started.
     let startedAt = ContinuousClock.now
     /// Decides how far this master trusts its wall clock.

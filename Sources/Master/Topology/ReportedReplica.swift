@@ -11,6 +11,7 @@ package struct ReportedReplica: Equatable {
     var isMarked = false
 
     package var isThin: Bool { status?.base != nil }
+    package var takesSlot: Bool { !isThin && !BucketName.holdsNames(info.collection) }
     /// The bytes that the replica takes on its own server.
     var localSize: UInt64 { isThin ? status?.localSize ?? 0 : info.size }
 

@@ -59,8 +59,8 @@ package struct ServerNode: ProtocolPeer {
     private(set) var pending: [String: Int] = [:]
     /// The number of volumes, by disk type.
     package private(set) var used: [String: Int] = [:]
-    /// The number of thin replicas among ``used``, which take no slot.
-    private var thin: [String: Int] = [:]
+    /// The number of thin replicas and names volumes among ``used``, which take no slot.
+    private var withoutSlot: [String: Int] = [:]
     /// The total size of the replicas' own files, by disk type.
     private(set) var usedBytes: [String: UInt64] = [:]
     package private(set) var volumes = ServerReplicas()
@@ -228,17 +228,17 @@ package struct ServerNode: ProtocolPeer {
     // MARK: Slots
 
     /// Returns the number of free slots after reservations; never negative.
-    package func free(_ diskType: String) -> Int {
+    package func free(_ diskType: String, needsSlot: Bool = true) -> Int {
         if condition.isInMaintenance || isDrained || isLeaving || isSilent { return 0 }
         if shards.count >= ServerNode.shardPlacementLimit { return 0 }
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
-        return max(0, min((maxVolumes[diskType] ?? 0) - taken, room))
+        return max(0, min((maxVolumes[diskType] ?? 0) - (needsSlot ? taken : 0), room))
     }
 
     /// Returns the number of slots that full replicas and shards take.
     package func takenSlots(_ diskType: String) -> Int {
-        (used[diskType] ?? 0) - (thin[diskType] ?? 0) + shardUsage(diskType).slots
+        (used[diskType] ?? 0) - (withoutSlot[diskType] ?? 0) + shardUsage(diskType).slots
             + unconvertedShards.slots(diskType)
     }
 
@@ -425,7 +425,7 @@ package struct ServerNode: ProtocolPeer {
         let type = LayoutKey.canonical(replica.info.diskType)
         used[type, default: 0] += 1
         usedBytes[type, default: 0] &+= replica.localSize
-        if replica.isThin { thin[type, default: 0] += 1 }
+        if !replica.takesSlot { withoutSlot[type, default: 0] += 1 }
         countInDirectory(replica, times: 1)
     }
 
@@ -438,13 +438,13 @@ package struct ServerNode: ProtocolPeer {
         let left = (used[type] ?? 1) - 1
         used[type] = left > 0 ? left : nil
         usedBytes[type, default: 0] &-= replica.localSize
-        if replica.isThin { thin[type, default: 0] -= 1 }
+        if !replica.takesSlot { withoutSlot[type, default: 0] -= 1 }
         countInDirectory(replica, times: -1)
     }
 
     private mutating func countInDirectory(_ replica: ReportedReplica, times sign: Int) {
         var sum = directoryUsage[replica.info.diskID] ?? (0, 0)
-        sum.slots += replica.isThin ? 0 : sign
+        sum.slots += replica.takesSlot ? sign : 0
         sum.bytes &+= replica.localSize &* UInt64(truncatingIfNeeded: sign)
         directoryUsage[replica.info.diskID] = sum == (0, 0) ? nil : sum
     }

@@ -17,6 +17,9 @@ struct VolumePaths: Sendable, Equatable {
     private var indexBase: String { "\(indexDirectory)/\(name)" }
     /// The SeaweedFS index.
     var legacyIndex: String { indexBase + ".idx" }
+    /// The LMDB files of a names volume's index by name, and of its construction.
+    var orderedIndex: String { indexBase + ".by-name" }
+    var orderedScratch: String { indexBase + ".by-name-scratch" }
     /// The new data file during a compaction.
     var compaction: String { base + ".cpd" }
     /// The suffix of files that are being copied from another server.
@@ -117,11 +120,14 @@ struct VolumePaths: Sendable, Equatable {
             throw NeedleError(error)
         }
         for number in indexGenerations() { removeIndex(number) }
+        guard BucketName.holdsNames(name.collection) else { return }
+        for path in [orderedIndex, orderedScratch] { removeEnvironment(path) }
     }
 
     /// Removes an index file and its lock file.
-    func removeIndex(_ generation: UInt64) {
-        let path = index(generation)
+    func removeIndex(_ generation: UInt64) { removeEnvironment(index(generation)) }
+
+    private func removeEnvironment(_ path: String) {
         unsafe unlink(path)
         unsafe unlink(path + "-lock")
     }

@@ -6,8 +6,8 @@ final class DirectoryUsage: Sendable {
     struct Totals: Equatable {
         /// The number of volumes, in any state.
         var taken = 0
-        /// The number of thin replicas, which take no slot.
-        var thin = 0
+        /// The number of thin replicas and names volumes, which take no slot.
+        var withoutSlot = 0
         /// The number of slots that shards take.
         var shardSlots = 0
         /// The number of failed and unmounted volumes.
@@ -33,6 +33,7 @@ final class DirectoryUsage: Sendable {
         let collection: String
         var isUnusable = false
         var isThin = false
+        let holdsNames: Bool
         var claimed: UInt64 = 0
         var needs = SpaceNeeds()
         var isCompacting = false
@@ -40,6 +41,7 @@ final class DirectoryUsage: Sendable {
         init(_ slot: VolumeStore.Slot, fullSize: UInt64) {
             directory = slot.directory
             collection = slot.name.collection
+            holdsNames = BucketName.holdsNames(collection)
             var size = fullSize
             switch slot {
             case .open(let volume):
@@ -53,7 +55,7 @@ final class DirectoryUsage: Sendable {
             case .failed, .unmounted: isUnusable = true
             case .deleting: break
             }
-            claimed = min(fullSize - min(size, fullSize), 1 << 44)
+            claimed = holdsNames ? 0 : min(fullSize - min(size, fullSize), 1 << 44)
         }
     }
 
@@ -74,7 +76,7 @@ final class DirectoryUsage: Sendable {
             let number = share.directory
             let step = isAdded ? 1 : -1
             totals[number].taken += step
-            if share.isThin { totals[number].thin += step }
+            if share.isThin || share.holdsNames { totals[number].withoutSlot += step }
             if share.isUnusable { totals[number].unusable += step }
             if share.claimed > 0 {
                 totals[number].growing += step

@@ -14,7 +14,7 @@ extension VolumeStore {
         /// The number of full replicas that are on their way from other directories.
         var arriving = 0
 
-        var taken: Int { totals.taken - totals.thin + totals.shardSlots + arriving }
+        var taken: Int { totals.taken - totals.withoutSlot + totals.shardSlots + arriving }
 
         /// The sort key for placement: the directory with the lowest value gets the next volume.
         ///

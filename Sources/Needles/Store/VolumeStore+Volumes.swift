@@ -89,7 +89,9 @@ extension VolumeStore {
             throw .invalid("volume \(id) already exists: \(unserved.reason)")
         }
         let (number, count) = try placing.withLock { _ throws(NeedleError) in
-            let number = try chooseDirectory(diskType, bytes, for: collection, needsSlot: needsSlot)
+            let number = try chooseDirectory(
+                diskType, bytes, for: collection,
+                needsSlot: needsSlot && !BucketName.holdsNames(collection))
             return (number, try reserve(name, in: number, isIncoming: isIncoming))
         }
         table.closeWithdrawn(id)

@@ -23,6 +23,9 @@ public struct AccessPolicy: Sendable {
     /// Creates a policy that admits the given networks, or this machine if the list is empty.
     public init(whiteList: [IPNetwork] = []) { self.whiteList = NetworkList(whiteList) }
 
+    /// The keys with which S3 gateways, which both read and write, sign their requests.
+    package var gatewayTokens: TokenKeys { writeTokens.hasKey ? writeTokens : readTokens }
+
     /// Whether there is a white list.
     public var hasWhiteList: Bool { !whiteList.isEmpty }
 

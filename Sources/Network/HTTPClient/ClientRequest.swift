@@ -32,6 +32,8 @@ public struct ClientRequest {
     ///
     /// Such requests have connections of their own, so that they never delay the cluster's work.
     public var isForClient = false
+    /// Whether the request must not be sent again, even if its connection turns out to be closed.
+    package var isSentOnce = false
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
 
@@ -91,7 +93,7 @@ public struct ClientRequest {
     /// Whether the request can be resent from the start.
     var isRepeatable: Bool {
         switch body {
-        case .none, .bytes: true
+        case .none, .bytes: !isSentOnce
         case .source, .pushed: false
         }
     }

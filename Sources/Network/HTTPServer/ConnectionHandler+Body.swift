@@ -37,14 +37,16 @@ extension ConnectionHandler {
             wanted.fail(.tooLarge(limit: limit))
         case .length, .chunked:
             reader = wanted
-            if awaitsContinue, pending.readableBytes == 0 {
-                writeOutput()
-                connection.write(ByteBuffer(staticString: "HTTP/1.1 100 Continue\r\n\r\n"))
-                connection.flush()
-            }
+            if awaitsContinue, pending.readableBytes == 0 { sendContinue() }
             awaitsContinue = false
             process()
         }
+    }
+
+    func sendContinue() {
+        writeOutput()
+        connection.write(ByteBuffer(staticString: "HTTP/1.1 100 Continue\r\n\r\n"))
+        connection.flush()
     }
 
     /// Returns the whole body if it is small and has already arrived, and otherwise `nil`.

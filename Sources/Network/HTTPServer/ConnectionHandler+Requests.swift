@@ -75,6 +75,8 @@ extension ConnectionHandler {
         } else if let length = request.contentLength, length > 0 {
             framing = .length(length)
             awaitsContinue = layout.expectsContinue
+        } else if layout.expectsContinue, shared.limits.continuesWithoutBody {
+            sendContinue()
         }
         if request.hasHeader("x-weed-peer"), refusesAsWrongPeer(request) { return }
         if probation != nil, refusesAsSurplus(request) { return }

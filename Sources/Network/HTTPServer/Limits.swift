@@ -15,6 +15,9 @@ public struct Limits: Sendable {
     /// The maximum number of unread body bytes to discard before closing the connection instead.
     public var drainBytes = 1 << 20
 
+    /// Whether a request without a body gets the `100 Continue` that it expects, as AWS's clients need.
+    package var continuesWithoutBody = false
+
     /// Creates the default limits.
     public init() {}
 

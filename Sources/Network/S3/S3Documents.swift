@@ -1,46 +1,5 @@
 import Model
 
-/// A part of an XML document from an object store.
-///
-/// The documents are simple enough that elements can be found by their tags, without an XML parser.
-private struct Element {
-    let bytes: ArraySlice<UInt8>
-
-    /// Returns the contents of all elements with this name, at any depth.
-    func all(_ name: String) -> [Element] {
-        let open = Array("<\(name)>".utf8)
-        let close = Array("</\(name)>".utf8)
-        var found = [Element]()
-        var start = Int?.none
-        for index in bytes.indices where bytes[index] == UInt8(ascii: "<") {
-            if bytes[index...].starts(with: open) { start = index + open.count }
-            if bytes[index...].starts(with: close), let first = start.take() {
-                found.append(Element(bytes: bytes[first..<index]))
-            }
-        }
-        return found
-    }
-
-    /// The text of the first element with this name.
-    subscript(name: String) -> String? { all(name).first?.text }
-
-    /// The content, with references such as `&amp;` and `&#43;` decoded.
-    private var text: String {
-        let text = String(decoding: bytes, as: UTF8.self)
-        guard bytes.contains(UInt8(ascii: "&")) else { return text }
-        return text.replacing(/&(#x|#)?(\w+);/) { match -> String in
-            let named: [Substring: String] = [
-                "amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'",
-            ]
-            let (reference, numberPrefix, name) = match.output
-            let number = UInt32(name, radix: numberPrefix == "#x" ? 16 : 10).flatMap(
-                UnicodeScalar.init)
-            return (numberPrefix == nil ? named[name] : number.map(String.init))
-                ?? String(reference)
-        }
-    }
-}
-
 /// One page of a bucket's listing, as ListObjectsV2 returns it.
 struct ListingPage {
     private(set) var objects: [ListedObject] = []
@@ -52,8 +11,9 @@ struct ListingPage {
     /// Returns `nil` for a cut-off or different document, which must not be mistaken for an empty
     /// bucket.
     init?(_ body: [UInt8]) {
-        let document = Element(bytes: body[...])
-        guard body.suffix(64).contains(Array("</ListBucketResult>".utf8)) else { return nil }
+        guard let document = try? XMLTree(parsing: body), document.name == "ListBucketResult" else {
+            return nil
+        }
         for entry in document.all("Contents") {
             guard let key = entry["Key"], let size = entry["Size"].flatMap({ UInt64($0) }) else {
                 return nil
@@ -74,7 +34,7 @@ extension ObjectError {
     init(
         status: Int, body: [UInt8], from url: BucketURL, folder: String = "", to request: S3Request
     ) {
-        let code = Element(bytes: body[...])["Code"].flatMap {
+        let code = (try? XMLTree(parsing: body))?["Code"].flatMap {
             $0.count <= 64 && $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
                 ? $0 : nil
         }

@@ -60,7 +60,7 @@ package struct Signer: Sendable, CustomReflectable {
             ? url.path : url.path + "/" + key.joined(separator: "/")
         let query = request.query.sorted { $0.key < $1.key }.map { "\($0)=\(Self.escaped($1))" }
             .joined(separator: "&")
-        let content = Self.hex(HashFunction.sha256.digest(request.body))
+        let content = HashFunction.sha256.digest(request.body).hex
 
         var all = request.headers
         all["host"] = url.host
@@ -72,31 +72,15 @@ package struct Signer: Sendable, CustomReflectable {
         let canonical = [
             request.method, path, query, headers.map { "\($0):\($1)\n" }.joined(), names, content,
         ]
-        let digest = Self.hex(
-            HashFunction.sha256.digest(Array(canonical.joined(separator: "\n").utf8)))
-
-        // The signature is a chain of HMACs, each keyed with the one before: four derive the
-        // signing key from the secret, and the last one signs the request's digest.
-        let steps = [String(time.prefix(8)), region, "s3", "aws4_request"]
-        let scope = steps.joined(separator: "/")
-        let signature = (steps + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(digest)"]).reduce(
-            Array("AWS4\(secretKey)".utf8)
-        ) {
-            HashFunction.sha256.code(for: Array($1.utf8), key: $0)
-        }
+        let signing = SigningKey(secret: secretKey, day: String(time.prefix(8)), region: region)
+        let signature = signing.sign(request: canonical.joined(separator: "\n"), at: time)
         let authorization =
-            "AWS4-HMAC-SHA256 Credential=\(accessKey)/\(scope), SignedHeaders=\(names), "
-            + "Signature=\(Self.hex(signature))"
+            "\(SigningKey.algorithm) Credential=\(accessKey)/\(signing.scope), SignedHeaders=\(names), "
+            + "Signature=\(signature)"
         return (
             query.isEmpty ? path : "\(path)?\(query)",
             headers.filter { $0.name != "host" } + [("authorization", authorization)]
         )
-    }
-
-    private static func hex(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
     }
 
     private static func escaped(_ text: String) -> String {

@@ -28,6 +28,8 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
     }
 
     let inbox = Mutex(Inbox())
+    /// The initializer sets this, before any other thread knows of the loop.
+    private(set) var eager: EagerExecutor?
     /// The thread that runs the loop; 0 for none.
     let thread = Atomic<UInt>(0)
     let epoll: CInt
@@ -67,6 +69,7 @@ public final class Loop: TaskExecutor, SerialExecutor, @unchecked Sendable {
         self.isManual = isManual
         epoll = isManual ? -1 : epoll_create1(CInt(EPOLL_CLOEXEC))
         wakeupDescriptor = isManual ? -1 : eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
+        eager = EagerExecutor(self)
         guard !isManual else { return }
         guard epoll >= 0, wakeupDescriptor >= 0 else {
             Shortage.exit("cannot create an event loop: \(SocketError(code: errno))")

@@ -56,6 +56,20 @@ public enum HashFunction: Int, CaseIterable, Sendable {
     }
 }
 
+/// An incremental hasher for a function that is chosen at run time.
+package final class RunningDigest {
+    private let context: DigestContext
+
+    package init(_ function: HashFunction) { context = .take(function) }
+
+    deinit { context.giveBack() }
+
+    package func update(_ bytes: RawSpan) { context.update(bytes) }
+
+    /// Returns the digest, after which the hasher must not be used.
+    package func finish() -> [UInt8] { context.finish() }
+}
+
 /// An incremental MD5 hasher.
 public struct MD5: ~Copyable, Sendable {
     private let context = DigestContext.take(.md5)

@@ -28,3 +28,17 @@ extension UInt8 {
         return self & 15 &+ 9 &* (self >> 6)
     }
 }
+
+extension [UInt8] {
+    /// The bytes as lowercase hexadecimal digits.
+    package var hex: String {
+        func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? 0x30 : 0x57) }
+        var text = [UInt8]()
+        text.reserveCapacity(2 * count)
+        for byte in self {
+            text.append(digit(byte >> 4))
+            text.append(digit(byte & 15))
+        }
+        return String(decoding: text, as: UTF8.self)
+    }
+}

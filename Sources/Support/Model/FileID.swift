@@ -29,7 +29,8 @@ public struct FileID: Sendable, Hashable {
 
     /// Returns `prefix`, the key and the cookie, with one allocation at most.
     fileprivate func text(after prefix: String) -> String {
-        let digits = 16 - key.leadingZeroBitCount / 8 * 2 + 8
+        // The key keeps one byte even if it is 0, or the id could not be parsed again.
+        let digits = 16 - (key | 1).leadingZeroBitCount / 8 * 2 + 8
         let length = prefix.utf8.count + digits
         return unsafe String(unsafeUninitializedCapacity: length) { text in
             _ = unsafe text.initialize(fromContentsOf: prefix.utf8)

@@ -46,6 +46,10 @@ struct LocalChunkFetcher: ChunkFetcher {
             guard let remote else { return then(.failure(absence(of: chunk))) }
             return remote.open(chunk, on: loop, then: then)
         }
+        // Any writer can upload a manifest, and must not read a bucket through it.
+        guard volume.bucket == nil else {
+            return then(.failure(ChunkError(status: 404, fileID: chunk)))
+        }
         replicas.withReadRule(of: volume, on: loop) { rule in
             perform(.first(under: rule, mayForward: mayForward), for: chunk, in: volume, loop, then)
         }

@@ -1,3 +1,4 @@
+import Access
 import HTTPServer
 import Model
 import Needles
@@ -28,12 +29,27 @@ enum ReadPath {
                 fileID: fileID, context: context, isInUnconvertedShards: true)
             return context.unconverted.read(job, from: shards)
         }
+        if let bucket = volume.bucket, !mayRead(volume, request, exchange, context) {
+            return exchange.respond(401, body: .empty) {
+                $0.add(AccessControl.refusalHeader, "the file belongs to the S3 bucket \(bucket)")
+            }
+        }
         let job = ReadJob(
             request: request, ask: ReadRequest(request, urlName: urlName), exchange: exchange,
             fileID: fileID, context: context)
         context.replicas.withReadRule(of: volume, on: exchange.loop) { rule in
             job.perform(.first(under: rule, mayForward: job.mayForward), in: volume)
         }
+    }
+
+    /// Returns whether a caller may read a bucket's file by its id.
+    ///
+    /// Another server relays the reads of any client. The ids of names can be computed, so they stay
+    /// closed even to this machine, on which a proxy may run.
+    private static func mayRead(
+        _ volume: Volume, _ request: HTTPRequest, _ exchange: Exchange, _ context: ReadContext
+    ) -> Bool {
+        !volume.holdsNames && !request.isFromServer && context.access.showsCookies(to: exchange)
     }
 }
 

@@ -45,6 +45,7 @@ public final class VolumeService: Sendable {
     package let replicas: ReplicaHost
     let replicaEnvironment: ServerEnvironment
     package let sites: SiteService
+    package let buckets: BucketService
     package let shards: ShardService
     package let unconverted: UnconvertedService
     /// The persistent maintenance flag.
@@ -214,6 +215,7 @@ public final class VolumeService: Sendable {
             compatibility: compatibility, forwarder: forwarder, peers: peers,
             unconverted: unconverted, instruments: instruments)
         sites = SiteService(writePath, configuration)
+        buckets = BucketService(writePath, replicaEnvironment)
         writeHandler = WriteHandler(
             path: writePath, configuration: configuration, counters: counters, images: reads.images,
             serverHeader: serverHeader)
@@ -272,6 +274,9 @@ public final class VolumeService: Sendable {
         await unlessStalled(all) { [scrub = parts.scrub] in
             await scrub?.stop()
             await scrub?.pool.end()
+        }
+        await unlessStalled(all) { [buckets, shared = directories.shared] in
+            try? await shared.run { buckets.stop() }
         }
         await clockWatch.record()
         for queues in all { await unlessStalled([queues]) { await queues.disk.end() } }

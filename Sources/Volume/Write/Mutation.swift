@@ -1,3 +1,4 @@
+package import BucketStorage
 package import HTTPServer
 package import Model
 package import Needles
@@ -24,6 +25,8 @@ package struct Mutation: Sendable {
         case member(ChangeStamp)
         /// A mirror process; this server replicates the change, but never forwards it.
         case mirror
+        /// An S3 gateway; this server replicates the change, but never forwards it.
+        case gateway(BucketChange)
     }
 
     package typealias Outcome = ChangeOutcome<ChangeReceipt>
@@ -43,6 +46,8 @@ package struct Mutation: Sendable {
     /// The preconditions on the existing file, such as `If-Match`.
     package var conditions: ConditionalRequest?
     package var forcesSync = false
+    /// Whether a backup brings back a file that no gateway would write again.
+    package var repairsBucket = false
     /// The file's original append time, in Unix nanoseconds.
     ///
     /// Hint replay and mirrors set it, so that a copy does not extend the life of a file with a TTL.
@@ -73,6 +78,11 @@ package struct Mutation: Sendable {
         }
         origin = .mirror
         self.copy = copy
+    }
+
+    init(_ change: BucketChange) {
+        self.init(change.content.map { .put($0) } ?? .delete, change.id)
+        origin = .gateway(change)
     }
 
     /// Marks the change as one that another member has sent with this stamp.
@@ -109,7 +119,20 @@ package struct Mutation: Sendable {
 
     /// Whether the client has given up, so that the change must not be started, retried or
     /// forwarded.
-    var isAbandoned: Bool { isFromClient && client?.hasGivenUp == true }
+    var isAbandoned: Bool {
+        switch origin {
+        case .client, .gateway: client?.hasGivenUp == true
+        case .replica, .tool, .member, .mirror: false
+        }
+    }
+
+    /// Whether the change may touch the files of a bucket, whose names only gateways keep in step.
+    var mayChangeBucket: Bool {
+        switch (origin, kind) {
+        case (.gateway, _), (.member, _), (.mirror, _), (_, .check): true
+        case (.client, _), (.replica, _), (.tool, _): repairsBucket
+        }
+    }
 
     /// The number of servers that have forwarded the change.
     var hops: Int { if case .client(let hops) = origin { hops } else { 0 } }
@@ -131,6 +154,7 @@ package struct Mutation: Sendable {
         to volume: Volume, isRepeated: Bool = false,
         _ completion: @escaping @Sendable (Result<ChangeReceipt, NeedleError>) -> Void
     ) {
+        if case .gateway(let change) = origin { return change.apply(to: volume, completion) }
         if let copy { return copy.apply(to: volume, isRepeated: isRepeated, completion) }
         switch kind {
         case .put(let content):

@@ -1,3 +1,4 @@
+import BucketStorage
 import HTTPServer
 import HTTPClient
 import Model
@@ -66,6 +67,10 @@ final class ReplicatedWrite: Change {
     }
 
     private func replicateWithoutEpoch(_ admission: Admission) {
+        if case .gateway = mutation.origin {
+            admission.end()
+            return finish(.failure(.busy("volume \(volume.id) is in compatibility mode")))
+        }
         let count = volume.replication.copies
         guard count > 1 else {
             return path.applyAlone(mutation, to: volume, admission) { self.finish($0) }
@@ -92,7 +97,8 @@ final class ReplicatedWrite: Change {
     /// local replica refused a change that the other members had applied, the replicas would
     /// differ, and the leader would have to start a new epoch.
     var isConditional: Bool {
-        switch mutation.kind {
+        if case .gateway(let change) = mutation.origin, change.isConditional { return true }
+        return switch mutation.kind {
         case _ where mutation.copy != nil: true
         case .put: mutation.conditions != nil
         case .delete: mutation.conditions != nil || volume.isReadOnly

@@ -12,7 +12,7 @@ package import Sockets
 /// |---|---|
 /// | From a client, one replica | The local volume; ``DirectUpload`` writes to it without this type |
 /// | From a client, several replicas | ``ReplicatedWrite`` |
-/// | From a mirror | ``ReplicatedWrite`` |
+/// | From a mirror or a gateway | ``ReplicatedWrite`` |
 /// | From a client, volume not here | ``ChangeForwarder`` |
 /// | From a member of an epoch | `ReplicaHost` |
 /// | From a server or tool without an epoch | ``CompatibilityReplicator`` |
@@ -54,6 +54,9 @@ package final class WritePath: Sendable {
             if loop.isCurrent { return completion(outcome) }
             loop.execute { completion(outcome) }
         }
+        if volume.namedBucket != nil, !mutation.mayChangeBucket, let bucket = volume.bucket {
+            return finish(.failure(.local(.readOnly(volume.id, reason: bucket.refusal))))
+        }
         switch mutation.origin {
         case .member(let stamp):
             replicas.receive(
@@ -63,7 +66,7 @@ package final class WritePath: Sendable {
         case .replica, .tool: compatibility.follow(mutation, in: volume, finish)
         case .mirror: ReplicatedWrite(self, mutation, volume, on: loop, finish).start()
         case .client where mutation.isAbandoned: finish(.failure(ChangeClient.refusal))
-        case .client:
+        case .client, .gateway:
             // With one replica, the mutation is applied without being given a modification time, so
             // that the volume can skip an upload that is identical to the stored file.
             if let admission = replicas.admitAlone(volume) {

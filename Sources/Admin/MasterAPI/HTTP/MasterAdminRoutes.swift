@@ -270,7 +270,7 @@ package final class MasterAdminRoutes: MasterAdminHandler {
             }
             return .empty(204)
         } catch {
-            return .error(500, error.description, pretty: pretty)
+            return .error(error.kind == .refused ? 406 : 500, error.description, pretty: pretty)
         }
     }
 }

@@ -25,6 +25,7 @@ enum FixedRoute: String, CaseIterable {
     case deleted = "/deleted"
     case undelete = "/undelete"
     case confirmClock = "/clock/confirm"
+    case bucket = "/bucket"
 
     /// The permission that a caller needs.
     var permission: Permission {
@@ -35,7 +36,7 @@ enum FixedRoute: String, CaseIterable {
         // batch deletes.
         case .batchDelete: .write
         case .undelete: .write
-        case .live, .deleted, .confirmClock: .admin
+        case .live, .deleted, .confirmClock, .bucket: .admin
         }
     }
 }
@@ -78,6 +79,7 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         case .live: LiveFilesRoute(service: service).list(request, exchange)
         case .deleted: UndeleteRoutes(service: service).listDeleted(request, exchange)
         case .undelete: UndeleteRoutes(service: service).undelete(request, exchange)
+        case .bucket: BucketRoute(service: service).serve(request, exchange)
         case .confirmClock: ClockRoute(service: service).confirm(request, exchange)
         }
         return true

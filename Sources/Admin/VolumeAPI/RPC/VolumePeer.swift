@@ -26,6 +26,12 @@ struct VolumePeer: Sendable {
 
     func deleteCollection(_ name: String) async throws(PeerError) {
         try await run { store in
+            if let bucket = BucketName(collection: name),
+                store.volumes.contains(where: { $0.collection == name && $0.bucket != nil })
+                    || service.shards.host.shards.all.contains(where: { $0.collection == name })
+            {
+                throw NeedleError.invalid("collection \(name) is kept: \(bucket.refusal)")
+            }
             _ = try store.deleteCollection(name)
             try service.shards.deleteCollection(name)
         }

@@ -1,3 +1,4 @@
+import BucketStorage
 import HTTPClient
 import Model
 import Needles
@@ -38,6 +39,9 @@ extension VolumeRPCService {
             mutation.conditions?.ifNoneMatch = "*"
         }
         mutation.forcesSync = true
+        mutation.repairsBucket = try await run(on: disk(first.volumeID)) { [key = record.key] in
+            $0.volume(first.volumeID)?.takesRestoredBucketFile(key) ?? false
+        }
         switch await service.writePath.submit(mutation) {
         case .success: return .init()
         case .failure(.local(.conditionFailed)): return .with { $0.exists = true }

@@ -3,7 +3,7 @@ package import Bytes
 import FoundationEssentials
 package import HTTPClient
 package import Model
-import Sockets
+package import Sockets
 
 /// The HTTP client with which commands reach masters and volume servers of weed or SeaweedFS.
 package struct ClusterClient: Sendable {
@@ -46,6 +46,15 @@ package struct ClusterClient: Sendable {
             list: masters, isVerbose: isVerbose, console: console,
             usesPublicURL: usesPublicURL, patience: patience, http: http, loops: loops)
         return try Work.run { () async throws(ClientFailure) in try await body(client) }
+    }
+
+    /// Returns a client for a server, which owns `http` and its loops.
+    package static func lasting(masters: MasterList, http: HTTPClient, loops: Loops)
+        -> ClusterClient
+    {
+        ClusterClient(
+            list: masters, isVerbose: false, console: nil, patience: Patience(), http: http,
+            loops: loops)
     }
 
     /// `host:port` of the masters.
@@ -97,7 +106,7 @@ package struct ClusterClient: Sendable {
         package var isRefusalOrFault: Bool { [401, 403].contains(status) || status >= 500 }
 
         /// Whether the request was sent in plaintext to a port that takes only TLS.
-        var requiresTLS: Bool { status == 400 && text == PlaintextRefusal.body }
+        package var requiresTLS: Bool { status == 400 && text == PlaintextRefusal.body }
 
         /// The status and error message, with advice on getting access after a 401 or 403.
         package var failure: String {

@@ -33,6 +33,11 @@ package struct BackupRun {
         let lock = try directory.lock()
         defer { withExtendedLifetime(lock) {} }
         var run = try await BackupRun(source, directory, options, report)
+        if let bucket = options.scope.collection.flatMap(BucketName.init(dataCollection:)) {
+            directory.console.notice(
+                "if \(bucket) is an S3 bucket, also back up its names: -collection=\(bucket.namesCollection)"
+            )
+        }
         do {
             try await run.run()
         } catch  where LocalFault(error) != nil {

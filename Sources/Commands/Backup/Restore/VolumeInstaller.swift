@@ -56,6 +56,13 @@ struct VolumeInstaller {
         info.replication = options.replication ?? info.replication
         info.diskType = options.diskType ?? info.diskType
         info.ttl = try options.ttl ?? volume.ownTTL()
+        if !info.ttl.isNone, let bucket = BucketName(collection: info.collection),
+            try volume.image.file(BucketName.markerKey) != nil
+        {
+            throw ClientFailure(
+                "not restored: it belongs to the S3 bucket \(bucket), which cannot expire; leave out -ttl"
+            )
+        }
         let ranges = ranges(of: content)
         info.size = UInt64(ranges.map(\.count).reduce(0, +))
         var failed: [(node: PeerAddress, error: String)] = []

@@ -55,9 +55,7 @@ final class AccessSettings: Sendable {
         let enforces = try security.flag("guard.enforce")
         policy.enforces = flags.enforces ?? enforces
         policy.showsPage = try security.flag("access.ui") ?? false
-        policy.writeTokens = try Self.keys("jwt.signing", security, 10, replacing: old.writeTokens)
-        policy.readTokens = try Self.keys(
-            "jwt.signing.read", security, 60, replacing: old.readTokens)
+        try Self.setKeys(of: &policy, security, replacing: old)
         // A proxy may pass a browser's upload on only when it has received all of it.
         policy.writeTokens.uploadLifetime =
             try security.integer("jwt.signing.expires_after_seconds") ?? 900
@@ -66,6 +64,20 @@ final class AccessSettings: Sendable {
         policy.takesPublicUploads =
             try security.flag(Self.publicUploads) == true && policy.writeTokens.isRequired
         return { self.control.replace(with: policy) }
+    }
+
+    /// Returns a policy with only the token keys, for a command that signs its own requests.
+    static func tokenPolicy(_ security: SecuritySettings) throws(SecurityError) -> AccessPolicy {
+        var policy = AccessPolicy()
+        try setKeys(of: &policy, security, replacing: AccessPolicy())
+        return policy
+    }
+
+    private static func setKeys(
+        of policy: inout AccessPolicy, _ security: SecuritySettings, replacing old: AccessPolicy
+    ) throws(SecurityError) {
+        policy.writeTokens = try keys("jwt.signing", security, 10, replacing: old.writeTokens)
+        policy.readTokens = try keys("jwt.signing.read", security, 60, replacing: old.readTokens)
     }
 
     private static func whiteList(_ security: SecuritySettings) throws(SecurityError) -> [IPNetwork]

@@ -1,3 +1,4 @@
+import BucketMessages
 import ClusterClient
 import CommandSupport
 import Log
@@ -46,6 +47,24 @@ enum ComposedServer {
             await supervised.stop()
             throw error
         }
+        var gateway: GatewayPart?
+        do throws(CommandFailure) {
+            if let settings = configuration.gateway {
+                let buckets = volume.service.buckets
+                gateway = try await GatewayPart(
+                    settings, process, context, masters: master.masters,
+                    neighbor: (
+                        volume.service.url,
+                        { request, loop throws(BucketError) in
+                            try await buckets.perform(request, on: loop)
+                        }
+                    ))
+            }
+        } catch {
+            await supervised.stop()
+            await volume.stop()
+            throw error
+        }
         var facts = volume.facts(process)
         facts.master = (configuration.master, master.ports)
         // The master stops before the volume server, so that no new file ids are assigned while
@@ -60,15 +79,17 @@ enum ComposedServer {
                         metadata: ["seconds": "\(ComposedServer.joinTime)"])
                 }
             },
-            report: { [facts] in
+            report: { [facts, gateway] in
                 var facts = facts
                 facts.cluster = master.service.report
                 facts.masterHost = master.service.advertisedHost
                 return StartReport(facts, took: $0, listening: context.listening).lines
+                    + [gateway?.report].compactMap(\.self)
             },
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [
-                { _ = await volume.leave() }, { await supervised.stop() }, { await volume.stop() },
+                { [gateway] in await gateway?.stop() }, { _ = await volume.leave() },
+                { await supervised.stop() }, { await volume.stop() },
             ])
     }
 }

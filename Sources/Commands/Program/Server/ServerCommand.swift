@@ -16,6 +16,8 @@ struct ServerCommand: Runnable, ServerRunnable {
     let store: StoreFlags
     let master: MasterFlags
     let volume: VolumeFlags
+    /// The value is `nil` without `-s3`.
+    let gateway: GatewayFlags?
 
     init(_ flags: FlagReader) {
         flags.section("Common flags")
@@ -25,6 +27,10 @@ struct ServerCommand: Runnable, ServerRunnable {
         master = MasterFlags(flags, prefix: "master.")
         flags.section("Volume server flags")
         volume = VolumeFlags(flags, prefix: "volume.")
+        flags.section("S3 gateway flags")
+        let hasGateway = flags.isOn("s3", "Also start an S3 gateway.")
+        let gateway = GatewayFlags(flags, prefix: "s3.")
+        self.gateway = hasGateway ? gateway : nil
         flags.takeForeignParts()
     }
 

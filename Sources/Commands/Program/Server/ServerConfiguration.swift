@@ -1,3 +1,4 @@
+import Flags
 import ClusterClient
 import CommandSupport
 import Model
@@ -8,6 +9,7 @@ struct ServerConfiguration: Sendable {
     var process: ProcessSettings
     var master: MasterSettings
     var volume: VolumeSettings
+    var gateway: GatewaySettings?
 
     init(_ flags: ServerCommand) throws {
         process = try ProcessSettings(flags.process)
@@ -18,10 +20,16 @@ struct ServerConfiguration: Sendable {
             flags.master, process,
             directory: flags.master.dir ?? ServerConfiguration.masterDirectory(among: data),
             data: data)
+        guard flags.gateway == nil || !flags.master.isHTTPDisabled else {
+            throw UsageError("-s3 needs the master's HTTP routes: leave out -disableHttp")
+        }
+        gateway = try flags.gateway.map { [master] in
+            try GatewaySettings($0, directories: data + [master.directory])
+        }
         try Checked.distinct([
             ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
             ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
-            ("metricsPort", process.metrics.port),
+            ("metricsPort", process.metrics.port), ("s3.port", flags.gateway?.port ?? 0),
             (
                 "volume.port.public",
                 volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly

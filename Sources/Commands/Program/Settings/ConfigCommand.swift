@@ -25,7 +25,7 @@ enum ConfigCommand {
                 ShownService(format: OutputFormat($0))
             },
             part("server", ServerCommand.init), part("master", MasterCommand.init),
-            part("volume", VolumeCommand.init),
+            part("volume", VolumeCommand.init), part("s3", GatewayCommand.init),
         ])
 
     /// Returns the subcommand that reads a server's flags, and shows them instead of starting it.

@@ -60,7 +60,6 @@ extension FlagReader {
     /// Refuses the flags that start other services in SeaweedFS's `weed server`.
     func takeForeignParts() {
         refused("filer", "this server has no filer")
-        refused("s3", "this server has no S3 gateway")
         refused("webdav", "this server has no WebDAV gateway")
         refused("sftp", "this server has no SFTP gateway")
         refused("iam", "this server has no IAM service")

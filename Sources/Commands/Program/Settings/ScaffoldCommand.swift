@@ -1,3 +1,5 @@
+import Glibc
+import Gateway
 import Bytes
 import ClusterClient
 import CommandSupport
@@ -20,7 +22,7 @@ struct ScaffoldCommand: Previewable {
     ///
     /// SeaweedFS's other files are listed so that they get a specific error.
     enum Kind: String, CaseIterable, FlagValue {
-        case weed, master, volume, security
+        case weed, master, volume, security, s3
         case filer, notification, replication, shell, credential, admin
     }
 
@@ -31,8 +33,8 @@ struct ScaffoldCommand: Previewable {
         kind = flags.value(
             "config", default: .weed,
             """
-            The file to print: all settings, master or volume server settings only, or \
-            security.toml. The other values name SeaweedFS files that weed does not use.
+            The file to print: all settings, master or volume server settings only, \
+            security.toml, or s3.json with a fresh key. The other values name SeaweedFS files that weed does not use.
             """)
         directory = flags.path(
             "output", "Directory to write the file to. Default: standard output.")
@@ -48,7 +50,7 @@ struct ScaffoldCommand: Previewable {
         }
     }
 
-    private var name: String { kind == .security ? "security.toml" : "weed.toml" }
+    private var name: String { [.security: "security.toml", .s3: "s3.json"][kind] ?? "weed.toml" }
 
     /// Returns the content of the file, or throws if it is unsupported or would replace another.
     private func checkedText() throws -> String {
@@ -69,6 +71,8 @@ struct ScaffoldCommand: Previewable {
         guard let directory else { return Terminal.out(String(text.dropLast())) }
         do throws(ClusterError) {
             try TargetFile.prepare(directory)
+            // The key file must be readable only by its owner.
+            if kind == .s3 { umask(0o077) }
             let file = try TargetFile(in: directory)
             try file.append(ByteBuffer(string: text))
             try file.finish(as: name)
@@ -84,6 +88,7 @@ struct ScaffoldCommand: Previewable {
         case .master: ScaffoldCommand.settings([MasterCommand.command])
         case .volume: ScaffoldCommand.settings([VolumeCommand.command])
         case .security: ScaffoldCommand.security
+        case .s3: KeyRing.sample()
         default: nil
         }
     }

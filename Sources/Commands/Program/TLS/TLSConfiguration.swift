@@ -243,8 +243,9 @@ extension TLSConfiguration {
             flag: flags.ip.map(AdvertisedAddress.bare), bind: flags.bind.map(AdvertisedAddress.bare)
         )
         self.init(
-            settings: settings, isMaster: !(command is VolumeCommand),
-            isVolume: !(command is MasterCommand), host: address.map { ($0.host, flags.ip != nil) })
+            settings: settings, isMaster: command is ServerCommand || command is MasterCommand,
+            isVolume: command is ServerCommand || command is VolumeCommand,
+            host: address.map { ($0.host, flags.ip != nil) })
         let server = command as? ServerCommand
         hasPeers =
             (server?.master ?? (command as? MasterCommand)?.master)?.peers.contains(",") == true

@@ -56,6 +56,7 @@ package struct Catalog: Sendable, Hashable {
     package private(set) var directories: [DirectoryID: DirectoryRow] = [:]
     package private(set) var rules = RuleTable()
     package private(set) var site = SiteRecord()
+    package private(set) var buckets = BucketTable()
     package private(set) var volumeCount = 0
     package private(set) var replicaCount = 0
     private var pages = PageTable()
@@ -158,6 +159,7 @@ package struct Catalog: Sendable, Hashable {
     package mutating func enable(authority new: UInt64) {
         guard new != 0, new != authority else { return }
         authority = new
+        buckets = BucketTable()
         volumeCount = 0
         replicaCount = 0
         for number in volumePages {
@@ -165,6 +167,7 @@ package struct Catalog: Sendable, Hashable {
             let page = old.rewritten { row in
                 guard row.stage == .adopting || row.stage == .established else { return false }
                 row.restartAdoption()
+                buckets.replace(nil, with: row)
                 row.revision &+= 1
                 volumeCount += 1
                 replicaCount += Catalog.weight(row)
@@ -191,6 +194,7 @@ package struct Catalog: Sendable, Hashable {
         guard set(row == nil ? nil : out.bytes, for: UInt64(id), in: Catalog.page(of: id)) else {
             return false
         }
+        buckets.replace(old, with: row)
         volumeCount += (row == nil ? 0 : 1) - (old == nil ? 0 : 1)
         replicaCount += (row.map(Catalog.weight) ?? 0) - (old.map(Catalog.weight) ?? 0)
         return true
@@ -277,6 +281,7 @@ extension Catalog {
         guard Catalog.page(of: row.id) == number else { throw .invalidRow(at: input.position) }
         volumeCount += 1
         replicaCount += Catalog.weight(row)
+        buckets.replace(nil, with: row)
         return UInt64(row.id)
     }
 }

@@ -19,6 +19,11 @@ package struct SiteRecord: Sendable, Hashable {
 
     package init() {}
 
+    /// Whether the site was promoted by force, and the other has not been its current standby since.
+    package var awaitsResolution: Bool {
+        state.role == .primary && !isPlanned && syncedAt < promotedAt
+    }
+
     /// The stored form: five numbers, followed by the words of the state.
     var words: [UInt64] {
         [syncedAt, baselineAt, promotedAt, isPlanned ? 1 : 0, maxLagSeconds] + state.words

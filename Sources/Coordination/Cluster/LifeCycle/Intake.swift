@@ -54,7 +54,8 @@ package struct Intake {
             limit = min(
                 limit, map.volumeSizeLimit(on: member.server.key, diskType: member.diskType))
         }
-        sizeLimit = limit
+        // A bucket has only one names volume, which must therefore never count as full.
+        sizeLimit = set.holdsNames ? max(limit, 2 * min(size, 1 << 62)) : limit
         closure = isFull ? .full : nil
     }
 

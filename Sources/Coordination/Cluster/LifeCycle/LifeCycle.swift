@@ -73,7 +73,7 @@ struct LifeCycle<Map: ClusterMap> {
     ///
     /// A step would leave the later files outside the shards or objects, or disturb their verification.
     private var isArriving: Bool {
-        planner.scheduler.arrivals[self.set.id]?.isHeld(at: planner.conditions.now) ?? false
+        planner.scheduler.isArriving(self.set.id, planner.conditions)
     }
 
     /// Whether the step belongs to a mirror's or a restore's copy, which counts on its room.
@@ -96,7 +96,7 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// The step that the volume is old enough for, whether or not it can run.
     var dueStep: DueStep? {
-        guard !isArriving else { return nil }
+        guard !isArriving, !self.set.holdsNames else { return nil }
         let set = self.set
         let quiet = planner.scheduler.settings.encodeAfter
         let inherited = inheritedStep

@@ -83,6 +83,8 @@ struct RequestPlanner<Map: ClusterMap> {
         let encodings = EncodingPlanner(planner: planner, set: set)
         switch request {
         case .create, .discard: preconditionFailure("\(request.kind) needs no row")
+        case .encode where set.holdsNames, .tier where set.holdsNames:
+            throw Obstacle(.refused, "it holds the names of a bucket, which change too often")
         case .discardShards: return try encodings.discardShards()
         case .delete: return delete(set)
         case .deleteInCollection(let name): return try delete(set, ifIn: name)
@@ -165,6 +167,14 @@ struct RequestPlanner<Map: ClusterMap> {
             old.row.stage != .deleted || old.replicas.contains(where: { $0.observed != nil })
         {
             throw Obstacle(.refused, "volume \(info.id) exists already")
+        }
+        if let bucket = BucketName(namesCollection: info.collection),
+            !map.catalog.buckets[bucket].names.isEmpty
+                || planner.scheduler.running.values.contains(where: {
+                    $0.kind == .create && $0.collection == info.collection
+                })
+        {
+            throw Obstacle(.refused, "bucket \(bucket) has a names volume already")
         }
         let directories = try keys.map { key throws(Obstacle) in
             try connected(key).directories.map(\.id)

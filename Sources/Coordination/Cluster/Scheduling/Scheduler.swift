@@ -67,6 +67,12 @@ package struct Scheduler: Sendable {
 
     private(set) var claims = RoomClaims()
     var arrivals = ArrivalTable()
+
+    /// Returns whether a mirror or a restore is still writing a volume.
+    package func isArriving(_ id: VolumeID, _ conditions: Conditions) -> Bool {
+        arrivals[id]?.isHeld(at: conditions.now) ?? false
+    }
+
     package private(set) var findings = VolumeFindings()
     /// The volumes whose jobs began without a fault, and have not failed since; see ``PlannedWork``.
     var plannedWork: Set<VolumeID> = []

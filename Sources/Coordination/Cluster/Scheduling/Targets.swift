@@ -146,6 +146,11 @@ struct Targets<Map: ClusterMap> {
         if server.isSilent { return "\(url) is not responding" }
         if planner.map.isDrained(server) { return "\(url) is being drained" }
         if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
+        if !server.supports(.buckets),
+            planner.map.catalog.buckets.owner(of: set.row.collection) != nil
+        {
+            return "\(url) runs SeaweedFS or a release without buckets"
+        }
         if !server.hasObjectStore, set.isTiered { return server.lacksObjectStore }
         if let member = set.members.first(where: { server.failsWith($0.server) }) {
             return "changes fail between \(url) and \(member.server.url)"
@@ -166,7 +171,8 @@ struct Targets<Map: ClusterMap> {
         // A thin replica takes no slot.
         let isThin = asThin || set.isThin
         let bytes = set.copySize(isThin: isThin)
-        guard !capacity.isClosed, isThin || capacity.freeVolumes > incoming.count else {
+        let needsSlot = !isThin && !set.holdsNames
+        guard !capacity.isClosed, !needsSlot || capacity.freeVolumes > incoming.count else {
             guard server.diskTypes.contains(type) else { return server.lacksDisk(type) }
             let shortage =
                 capacity.isClosed || capacity.maxVolumes == 0
@@ -175,7 +181,7 @@ struct Targets<Map: ClusterMap> {
                 + (shortage.map { " (\($0))" } ?? "")
         }
         let room = planner.room(on: server, for: set, asThin: asThin)
-        if let shortage = room.shortage(of: bytes, needsSlot: !isThin) { return shortage }
+        if let shortage = room.shortage(of: bytes, needsSlot: needsSlot) { return shortage }
         return room.mayDisplaceOtherJob(with: bytes) ? "another job needs the room on \(url)" : nil
     }
 

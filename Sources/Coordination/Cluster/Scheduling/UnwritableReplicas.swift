@@ -83,7 +83,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
         guard set.lacksOnlyUnwritableReplicas else { return nil }
         let blocking = set.leftovers.first { replica in
             let room = planner.room(on: replica.server, for: set)
-            let hasRoom = room.shortage(of: set.copySize(), needsSlot: !set.isThin) == nil
+            let hasRoom =
+                room.shortage(of: set.copySize(), needsSlot: !set.isThin && !set.holdsNames) == nil
             let hasShrunk = set.replicaSize < replica.localSize / 10 * 9
             return replica.isUnwritable && canDelete(replica) && (hasRoom || hasShrunk)
         }

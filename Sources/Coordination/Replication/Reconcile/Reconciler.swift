@@ -27,7 +27,7 @@ struct Reconciler {
     /// - Returns: `files` counts the files that were written, deleted or repaired. `displaced`
     ///   counts the local records that were backed up before being replaced or deleted.
     func run(
-        _ reconciliation: Reconciliation
+        _ reconciliation: Reconciliation, follower: ChangeFollower? = nil
     ) async throws(StepError) -> (files: UInt64, displaced: UInt64) {
         let rule = reconciliation.rule
         let sources = reconciliation.sources
@@ -38,7 +38,10 @@ struct Reconciler {
         var diff = ReplicaDiff(access, peers: rule == .mirror ? [sources[0]] : sources)
         var copier = DifferenceCopier(self, reconciliation)
         let lastAppend = access.volume.lastAppend
-        while var rows = try await diff.next() {
+        let round =
+            rule == .mirror ? try await follower?.begin(from: sources, access, &copier) : nil
+        let needsComparison = round?.hasFollowed != true || sources[0].fence != nil
+        while needsComparison, var rows = try await diff.next() {
             if rule == .mergeLater { rows = rows.map { $0.keepingChanges(after: lastAppend) } }
             // An incomplete source may have lost records, so merge with it instead of mirroring it.
             try await copier.copy(rows, takesLatest: rule != .mirror || diff.hasIncompletePeer)
@@ -48,6 +51,7 @@ struct Reconciler {
         if rule == .mirror, sources[0].fence != nil, !diff.hasIncompletePeer {
             try await write { try volume.markComplete() }
         }
+        if let round, sources[0].fence == nil { follower?.finish(round.ends) }
         return (copier.files + healed, copier.displaced)
     }
 

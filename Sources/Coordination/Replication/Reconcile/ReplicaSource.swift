@@ -16,6 +16,9 @@ struct ReplicaSource {
         switch query {
         case .differences(let ranges):
             try check(ranges.count, atMost: PeerRead.rangeLimit, "ranges")
+            if ranges.isEmpty, case let head = volume.head {
+                reply.end = DataPosition(file: head.file, offset: head.end)
+            }
             let damaged = volume.damagedKeys
             let sections = sections(overlapping: ranges)
             for (position, range) in ranges.enumerated() {
@@ -68,7 +71,7 @@ struct ReplicaSource {
                 from: range.lowerBound, through: range.upperBound, limit: PeerRead.keyLimit))
     }
 
-    private func states(of keys: [NeedleKey]) throws(NeedleError) -> [PeerReadReply.Key] {
+    func states(of keys: [NeedleKey]) throws(NeedleError) -> [PeerReadReply.Key] {
         let states = try keys.map(volume.keyState).compactMap(\.self)
         var found = listed(states)
         for (index, state) in states.enumerated() {

@@ -5,7 +5,8 @@ package struct PeerRead: Sendable, Hashable {
     package enum Query: Sendable, Hashable {
         /// Asks which of the key ranges have a different digest, or damaged files, on the peer.
         ///
-        /// At most ``PeerRead/rangeLimit`` ranges are allowed.
+        /// At most ``PeerRead/rangeLimit`` ranges are allowed. Without any, the reply only has the end
+        /// of the data file, from release 0.6 on.
         case differences([RangeDigest])
         /// Lists the first ``PeerRead/keyLimit`` files and tombstones of a range, in key order.
         case keys(ClosedRange<NeedleKey>)

@@ -13,9 +13,11 @@ package enum ProtocolLevel: UInt8, Sendable, Comparable {
     case sites
     /// Release 0.6: the server describes an upload to the tier before it begins, and can resume it.
     case resumedUploads
+    /// Release 0.6: the server serves S3 gateways, and protects the files of buckets.
+    case buckets
 
     /// The level of this release.
-    package static let current = ProtocolLevel.resumedUploads
+    package static let current = ProtocolLevel.buckets
 
     package static func < (one: ProtocolLevel, other: ProtocolLevel) -> Bool {
         one.rawValue < other.rawValue

@@ -1,0 +1,95 @@
+import Buckets
+import ClusterClient
+import CommandSupport
+import Gateway
+import HTTPServer
+import Log
+import Model
+import Security
+import Sockets
+
+/// The running S3 gateway of a server process.
+struct GatewayPart: Sendable {
+    private let gateway: S3Gateway
+    private let server: HTTPServer
+    private let tasks: [Task<Void, Never>]
+    /// The line for the startup report.
+    let report: String
+
+    init(
+        _ settings: GatewaySettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
+        masters: MasterList, neighbor: ClusterLink.Neighbor? = nil
+    ) async throws(CommandFailure) {
+        let flags = settings.flags
+        let logger = context.logger
+        let link = ClusterLink(
+            masters: masters, loops: context.loops, access: process.access.control,
+            neighbor: neighbor)
+        let cache = BucketCache(settings.buckets)
+        let keys = try settings.read(flags.config)
+        let pair = try [settings.read(flags.certificate), settings.read(flags.key)]
+        let tls = TLSEndpoint(
+            "s3", .server, policy: try settings.tlsPolicy(certificate: pair[0], key: pair[1]))
+        let gateway = S3Gateway(
+            link, cache, keys: try settings.keys(in: keys), domains: CommaList.items(flags.domains),
+            logger: logger)
+        var limits = Limits()
+        limits.idleSeconds = process.idleSeconds
+        limits.continuesWithoutBody = true
+        do {
+            server = try await HTTPServer.start(
+                host: process.bind, port: flags.port, loops: context.loops, limits: limits,
+                logger: logger,
+                addsRequestIDs: true, tls: tls, accessLog: context.accessLog,
+                proxies: process.proxies, handler: gateway)
+        } catch {
+            throw StartFailure.make(
+                error, bind: process.bind, port: flags.port, flags.prefix + "port")
+        }
+        self.gateway = gateway
+        report =
+            "weed: S3 is served at \(tls.scheme)://\(PeerAddress(host: process.address.host, port: server.port).http)"
+        let loop = context.loops.next()
+        let sweeper = Sweeper(
+            link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
+        tasks = [
+            loop.spawn {
+                if flags.sweepInterval.seconds > 0 { await sweeper.run() }
+            },
+            Self.watch([flags.config], from: [keys], settings, logger) {
+                gateway.replaceKeys(with: try settings.keys(in: $0[0]))
+            },
+            Self.watch([flags.certificate, flags.key], from: pair, settings, logger) {
+                tls.apply(try settings.tlsPolicy(certificate: $0[0], key: $0[1]))
+            },
+        ]
+    }
+
+    /// Applies the texts of some files whenever they change; invalid ones leave the last in effect.
+    private static func watch(
+        _ paths: [String?], from first: [String?], _ settings: GatewaySettings, _ logger: Logger,
+        apply: @escaping @Sendable ([String?]) throws -> Void
+    ) -> Task<Void, Never> {
+        Task {
+            let logger = logger.countingRepeats()
+            var applied = first
+            while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
+                do {
+                    let texts = try paths.map(settings.read)
+                    guard texts != applied else { continue }
+                    try apply(texts)
+                    applied = texts
+                    logger.info("the S3 gateway has reloaded \(paths[0] ?? "")")
+                } catch {
+                    logger.error("the S3 gateway keeps its previous settings: \(error)")
+                }
+            }
+        }
+    }
+
+    func stop() async {
+        for task in tasks { task.cancel() }
+        await server.shutdown(grace: .seconds(ServerProcess.graceSeconds))
+        await gateway.stop()
+    }
+}

@@ -1,0 +1,135 @@
+import ClusterClient
+import Buckets
+import CommandSupport
+import Flags
+import Gateway
+import Platform
+import Sockets
+
+/// The flags of the S3 gateway, which have SeaweedFS's names.
+struct GatewayFlags {
+    let prefix: String
+    let port: Int
+    let config, certificate, key: String?
+    let domains: String
+    let sweepInterval, sweepWait: Period
+
+    init(_ flags: FlagReader, prefix: String) {
+        self.prefix = prefix
+        func path(_ name: String, _ help: String) -> String? {
+            flags.path(prefix + name, help).flatMap { $0.isEmpty ? nil : $0 }
+        }
+        port = flags.value(prefix + "port", default: 8333, "The port for S3 clients.")
+        config = path(
+            "config",
+            """
+            The JSON file with the keys of clients, which is read again when it changes. Default: one \
+            key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+            """)
+        domains = flags.value(
+            prefix + "domainName", default: "",
+            "Comma-separated domains below which a host names a bucket.")
+        certificate = path("cert.file", "The certificate with which the S3 port speaks only HTTPS.")
+        key = path("key.file", "The private key of that certificate.")
+        sweepInterval = Period(
+            flags, prefix + "sweepInterval", default: 7 * 86_400,
+            "How often a bucket is swept for the files of failed requests; 0 disables that.")
+        sweepWait = GatewayFlags.sweepWait(flags, prefix + "sweepWait")
+    }
+
+    static func sweepWait(_ flags: FlagReader, _ name: String) -> Period {
+        Period(
+            flags, name, default: UInt64(BucketSettings().sweepWait.components.seconds),
+            """
+            How long a sweep waits for running uploads, each of which may take a third of this. A sweep \
+            that waits less than any gateway expects can delete the data of an upload.
+            """)
+    }
+}
+
+/// The validated settings of the S3 gateway.
+struct GatewaySettings: Sendable {
+    static let migration =
+        "weed's gateway keeps its own names, and would not show a filer's buckets. Keep SeaweedFS's filer and "
+        + "gateway running, start `weed s3 -master=<masters> -port=8334 -config=<keys>` beside them, and copy "
+        + "each bucket with `rclone sync`; see docs/s3.md"
+
+    let flags: GatewayFlags
+    let buckets: BucketSettings
+
+    /// Checks the flags; `directories` are those in which SeaweedFS's `weed server` would keep its filer.
+    init(_ flags: GatewayFlags, directories: [String] = []) throws {
+        self.flags = flags
+        buckets = try BucketSettings(sweepWait: flags.sweepWait, flag: flags.prefix + "sweepWait")
+        _ = try Checked.port(flags.port, flags.prefix + "port")
+        guard (flags.certificate == nil) == (flags.key == nil) else {
+            throw UsageError(
+                "-\(flags.prefix)cert.file and -\(flags.prefix)key.file are needed together")
+        }
+        for directory in directories {
+            for store in [
+                "filerldb2", "filerldb3", "filerldb", "filerrdb", "filer.db", "filer.toml",
+            ]
+            where PosixDisk().exists("\(directory)/\(store)") {
+                throw CommandFailure.state(
+                    "\(directory)/\(store) belongs to a filer, so start without -s3: \(Self.migration)"
+                )
+            }
+        }
+        _ = try keys(in: read(flags.config))
+        _ = try tlsPolicy(certificate: read(flags.certificate), key: read(flags.key))
+    }
+
+    func read(_ path: String?) throws(CommandFailure) -> String? {
+        guard let path else { return nil }
+        do {
+            return try SettingsText.read(path, limit: 16 << 20)
+        } catch {
+            throw .state("the S3 gateway cannot read a file: \(error)")
+        }
+    }
+
+    /// Returns the keys in the text of the key file, or without one, that of the environment.
+    func keys(in text: String?) throws(CommandFailure) -> KeyRing {
+        guard let text else {
+            guard let key = Weed.variable("AWS_ACCESS_KEY_ID"),
+                let secret = Weed.variable("AWS_SECRET_ACCESS_KEY"),
+                !key.isEmpty, !secret.isEmpty
+            else {
+                throw .state(
+                    "the S3 gateway has no keys: make one with `weed scaffold -config=s3 -output=.` and add "
+                        + "-\(flags.prefix)config=s3.json, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+                )
+            }
+            return KeyRing(accessKey: key, secret: secret)
+        }
+        do {
+            return try KeyRing(json: text)
+        } catch {
+            throw .state(
+                "\(flags.config ?? ""): \(error); `weed scaffold -config=s3` prints an example")
+        }
+    }
+
+    func tlsPolicy(certificate: String?, key: String?) throws(CommandFailure) -> TLSEndpoint.Policy
+    {
+        guard let certificate, let key else { return .plaintext }
+        let identity = TLSIdentity(
+            chain: PEMFile(name: flags.certificate ?? "", bytes: Array(certificate.utf8)),
+            key: PEMFile(name: flags.key ?? "", bytes: Array(key.utf8)))
+        do {
+            return .required(
+                try TLSContext(TLSOptions(side: .server, identity: identity, trust: .unverified)))
+        } catch {
+            throw .state("\(error)")
+        }
+    }
+}
+
+extension BucketSettings {
+    init(sweepWait: Period, flag: String) throws {
+        self.init()
+        self.sweepWait = .seconds(
+            try Checked.seconds(Int(clamping: sweepWait.seconds), flag, 1...30 * 86_400))
+    }
+}

@@ -1,0 +1,83 @@
+import Access
+import Buckets
+import ClusterClient
+import CommandSupport
+import Flags
+import Gateway
+import Model
+import ReplicaControl
+import Security
+import Sockets
+
+/// `weed bucket sweep`: deletes the files that failed S3 requests have left.
+struct SweepCommand: Previewable, Sendable {
+    static let group = Command("bucket", "Maintain S3 buckets.", commands: [command])
+
+    private static let command = Command(
+        "sweep", "Delete the files in a bucket that no object or upload uses.",
+        details: """
+              weed bucket sweep -dryRun photos
+
+            Gateways sweep by themselves, unless so many files are unused that names may have been lost. \
+            The command runs for the whole wait. Shorten that only while nobody uploads to the bucket.
+            """, DryRun.option(SweepCommand.init))
+
+    private let admin: AdminFlags
+    private let wait: Period
+    private let isForced: Bool
+    private let name: String
+
+    init(_ flags: FlagReader) {
+        admin = AdminFlags(flags, isDestructive: true)
+        wait = GatewayFlags.sweepWait(flags, "wait")
+        isForced = flags.commandLineOnly {
+            $0.isOn("force", "Delete the unused files however many they are.")
+        }
+        name = flags.argument("bucket", "The bucket's name.")
+    }
+
+    /// Notes what seems unused, and passes the sweep on.
+    private func begin<Value: Sendable>(_ body: @escaping @Sendable (Sweep) async throws -> Value)
+        throws -> Value
+    {
+        guard let bucket = BucketName(name) else { throw UsageError(BucketName.rule) }
+        let cache = BucketCache(try BucketSettings(sweepWait: wait, flag: "wait"))
+        let access = AccessControl(try AccessSettings.tokenPolicy(SecurityFile.monitor().current))
+        let link = ClusterLink(masters: admin.masters, loops: .shared, access: access).on(
+            Loops.shared.next())
+        return try Work.run { () async throws(CommandFailure) in
+            let task = Task(executorPreference: link.loop) {
+                try await body(Sweep(Bucket(bucket, link, cache)))
+            }
+            return try await task.result.mapError {
+                CommandFailure("bucket \(bucket) was not swept: \($0)")
+            }.get()
+        }
+    }
+
+    private static func finding(_ sweep: Sweep) -> String {
+        "\(sweep.unusedCount) of \(sweep.fileCount) files seem unused"
+    }
+
+    func preview(_ preview: Preview) throws {
+        let sweep = try begin { $0 }
+        preview.add("bucket \(name)") {
+            "\(Self.finding(sweep)), and would be deleted if they stay so"
+        }
+    }
+
+    func run() throws {
+        let count = try begin { sweep in
+            if sweep.hasFindings {
+                Terminal.error("weed: \(Self.finding(sweep)); looking again in \(wait.argument)")
+            }
+            return try await sweep.finish(isForced: isForced)
+        }
+        admin.format.print(
+            "deleted \(Quantity.count(count, "unused file")); a vacuum frees the space"
+        ) {
+            $0.field("bucket", name)
+            $0.field("deletedFiles", count)
+        }
+    }
+}

@@ -1,0 +1,228 @@
+package import BucketMessages
+import Bytes
+import Model
+package import Needles
+import ReplicaControl
+package import Replication
+
+/// Serves the requests of gateways on one volume server; see `docs/design/buckets.md`.
+package final class BucketHost: Sendable {
+    /// Replicates a change, without forwarding it and never in compatibility mode.
+    package typealias Submit =
+        @Sendable (BucketChange, Volume) async -> ChangeOutcome<ChangeReceipt>
+
+    /// The number of index entries that one scan looks at.
+    private static let scanLimit = 4096
+    /// The size of records after which a scan ends.
+    private static let scanBytes: UInt64 = 2 << 20
+    /// The number of deletes of one request that share a sync.
+    private static let deleteWindow = 64
+
+    package let indexes: OrderedIndexes
+    private let replicas: ReplicaHost
+    private let environment: any ReplicaEnvironment
+
+    /// Creates a host; `spawn` starts work that outlives a request.
+    package init(
+        _ replicas: ReplicaHost, _ environment: any ReplicaEnvironment,
+        spawn: @escaping OrderedIndexes.Spawn
+    ) {
+        self.replicas = replicas
+        self.environment = environment
+        indexes = OrderedIndexes(environment, spawn: spawn)
+    }
+
+    package func perform(_ request: HostRequest, submit: @escaping Submit) async throws(BucketError)
+        -> HostReply
+    {
+        guard let volume = environment.volume(request.volume), volume.namedBucket == request.bucket,
+            volume.holdsNames == request.operation.isForNames
+        else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
+        do {
+            if volume.holdsNames { try await requireNames(for: request, in: volume) }
+            return try await perform(request.operation, in: volume, submit)
+        } catch {
+            throw BucketError(error)
+        }
+    }
+
+    private func perform(
+        _ operation: HostRequest.Operation, in volume: Volume, _ submit: @escaping Submit
+    )
+        async throws -> HostReply
+    {
+        var reply = HostReply()
+        switch operation {
+        case .read(let key):
+            if let record = try await record(key, in: volume) { reply.records = [record] }
+        case .change(let key, let expected, let new):
+            let change = BucketChange(record: key, in: volume.id, expected: expected, new: new)
+            try await apply(change, to: volume, submit)
+        case .scan(let keys): return try await scan(keys, in: volume)
+        case .list(let query):
+            reply = try await indexes.list(query, in: volume)
+            try requireCurrent(volume)
+        case .writeFile(let key, let cookie, let bytes):
+            try await mark(volume, submit)
+            let id = FileID(volume: volume.id, key: key, cookie: cookie)
+            try await apply(BucketChange(file: id, bytes), to: volume, submit)
+        case .readFile(let key, let cookie, let offset, let count):
+            reply.bytes = try await read(
+                key, cookie, at: UInt64(offset), count: UInt64(count), in: volume)
+        case .deleteFiles(let keys, let cookie): try await delete(keys, cookie, in: volume, submit)
+        case .listFiles(let first):
+            // A volume without the marker has taken no file of the bucket.
+            guard try await isMarked(volume) else { break }
+            (reply.keys, reply.next) = try await environment.run(in: volume) {
+                try volume.liveKeys(in: max(first, 1)...NeedleKey.max, limit: 16 * Self.scanLimit)
+            }
+        case .findMissing(let keys):
+            try requireCurrent(volume)
+            reply.keys = try await environment.run(in: volume) {
+                try keys.filter { try !volume.isLive($0) }
+            }
+        }
+        return reply
+    }
+
+    private func apply(_ change: BucketChange, to volume: Volume, _ submit: Submit) async throws {
+        if let reason = replicas.site.obeyed.refusal() { throw BucketError(.standby, reason) }
+        try change.judge(await submit(change, volume))
+    }
+
+    // MARK: Names
+
+    private func requireCurrent(_ volume: Volume) throws {
+        guard
+            replicas.readRule(of: volume) != .local || volume.isIncomplete
+                || replicas.phase(of: volume) == .compatibility
+        else { return }
+        throw BucketError(
+            .unavailable, "this replica of volume \(volume.id) is not known to be current")
+    }
+
+    /// Throws unless a name that the replica lacks does not exist.
+    private func requireNames(for request: HostRequest, in volume: Volume) async throws {
+        try requireCurrent(volume)
+        if try await isMarked(volume) { return }
+        switch request.operation {
+        case .read(RecordKey.descriptor), .change(RecordKey.descriptor, _, _):
+            guard
+                try await environment.run(in: volume, { try volume.largestKey(below: 1 << 63) }) > 1
+            else { return }
+            throw BucketError(.nameTaken, "collection \(volume.collection) has ordinary files")
+        default:
+            throw BucketError(
+                .failed,
+                "bucket \(request.bucket) lacks its descriptor: unless it is being copied or "
+                    + "restored, create it again, which keeps its objects")
+        }
+    }
+
+    private func isMarked(_ volume: Volume) async throws -> Bool {
+        if volume.cachedFile(BucketName.markerKey, cookie: RecordKey.cookie) != nil { return true }
+        return try await environment.run(in: volume) { try volume.isLive(BucketName.markerKey) }
+    }
+
+    private func record(_ key: NeedleKey, in volume: Volume) async throws -> NameRecord? {
+        if let bytes = volume.cachedFile(key, cookie: RecordKey.cookie) {
+            return try NameRecord(decoding: bytes)
+        }
+        if volume.isKnownToLack(key) { return nil }
+        return try await environment.run(in: volume) {
+            try volume.record(key).map(NameRecord.init(stored:))
+        }
+    }
+
+    private func scan(_ keys: ClosedRange<NeedleKey>, in volume: Volume) async throws -> HostReply {
+        let before = replicas.activeEpoch(of: volume)
+        var reply = try await environment.run(in: volume) {
+            let page = try volume.liveKeys(in: keys, limit: Self.scanLimit)
+            var reply = HostReply()
+            reply.next = page.next
+            var bytes: UInt64 = 0
+            for key in page.keys {
+                guard bytes < Self.scanBytes else {
+                    reply.next = key
+                    break
+                }
+                guard let needle = try volume.record(key) else { continue }
+                reply.keys.append(key)
+                reply.records.append(try NameRecord(stored: needle))
+                bytes += needle.length
+            }
+            return reply
+        }
+        try requireCurrent(volume)
+        if let before, before.epoch == replicas.activeEpoch(of: volume)?.epoch {
+            reply.epoch = before.epoch
+            reply.peers = before.peers
+        }
+        return reply
+    }
+
+    // MARK: Data
+
+    /// Stores the file that tells a bucket's volume from one of an older collection of that name.
+    private func mark(_ volume: Volume, _ submit: Submit) async throws {
+        if try await isMarked(volume) { return }
+        let id = FileID(volume: volume.id, key: BucketName.markerKey, cookie: RecordKey.cookie)
+        try await apply(BucketChange(file: id, ByteBuffer(string: "S3 data\n")), to: volume, submit)
+    }
+
+    /// Reads from a chunk, which never changes, so that even a stale replica may serve it.
+    private func read(
+        _ key: NeedleKey, _ cookie: UInt32, at offset: UInt64, count: UInt64, in volume: Volume
+    )
+        async throws -> ByteBuffer
+    {
+        if let whole = volume.cachedFile(key, cookie: cookie),
+            let part = whole.getSlice(at: whole.readerIndex + Int(offset), length: Int(count))
+        {
+            return part
+        }
+        let bytes = try await environment.run(in: volume) {
+            try volume.read(
+                key, cookie: cookie, includeDeleted: true, streamsBase: false,
+                acceptsOutdated: true,
+                extent: .parts)?.bytes(at: offset, count: count)
+        }
+        if let bytes { return bytes }
+        try requireCurrent(volume)
+        throw BucketError(.failed, "volume \(volume.id) lacks file \(String(key, radix: 16))")
+    }
+
+    private func delete(
+        _ keys: [NeedleKey], _ cookie: UInt32?, in volume: Volume, _ submit: @escaping Submit
+    )
+        async throws
+    {
+        @Sendable func delete(_ key: NeedleKey) async throws {
+            var cookie = cookie
+            if cookie == nil {
+                cookie = try await environment.run(in: volume) {
+                    try volume.cookie(of: key)?.cookie
+                }
+            }
+            guard let cookie else { return }
+            let id = FileID(volume: volume.id, key: key, cookie: cookie)
+            try await apply(BucketChange(file: id, nil), to: volume, submit)
+        }
+        if keys.count == 1 { return try await delete(keys[0]) }
+        for batch in keys.batches(of: Self.deleteWindow) {
+            try await withThrowingTaskGroup { group in
+                for key in batch { group.addTask { try await delete(key) } }
+                try await group.waitForAll()
+            }
+        }
+    }
+}
+
+extension ReplicaEnvironment {
+    /// Runs disk work, and throws its own error instead of a converted one.
+    func run<R: Sendable>(in volume: Volume, _ work: @escaping @Sendable () throws -> R)
+        async throws -> R
+    {
+        try await run(for: volume.id, isLong: false) { Result { try work() } }.get()
+    }
+}

@@ -1,0 +1,75 @@
+import BucketMessages
+import Bytes
+import Model
+import Needles
+
+/// The rows of an ordered index, each of which has a record's key, fingerprint and summary.
+extension NameTable.Row {
+    /// A byte that sorts after every name, because UTF-8 never has it.
+    fileprivate static let last = UInt8.max
+
+    /// Returns the row of an object or upload; the uploads of one name sort by their ids.
+    init(_ needle: StoredNeedle, in volume: Volume) throws {
+        let record = try NameRecord(stored: needle)
+        var value = ByteBuffer(capacity: 80)
+        value.writeInteger(needle.id)
+        value.writeInteger(volume.fingerprint(of: needle))
+        ListedName.Summary(record).encode(to: &value)
+        self.init(
+            name: record.kind == .object
+                ? [0] + record.name : [1] + record.name + Self.suffix(record.upload),
+            value: Array(value.readableBytesView))
+    }
+
+    fileprivate static func suffix(_ upload: UploadID?) -> [UInt8] {
+        [0] + (upload.map { Array($0.description.utf8) } ?? [last])
+    }
+
+    var key: NeedleKey { value[..<8].reduce(0) { $0 << 8 | UInt64($1) } }
+    var fingerprint: UInt64 { value[8..<16].reduce(0) { $0 << 8 | UInt64($1) } }
+}
+
+extension NameTable {
+    /// Returns one page of a listing, whose cost does not depend on the names that it skips.
+    func list(_ query: ListQuery) throws -> HostReply {
+        let space: [UInt8] = [query.listsUploads ? 1 : 0]
+        let prefix = space + query.prefix
+        let isWithinName = query.listsUploads && !query.after.isEmpty
+        let after = space + query.after + (isWithinName ? Row.suffix(query.afterUpload) : []) + [0]
+        var next: [UInt8]? = prefix.lexicographicallyPrecedes(after) ? after : prefix
+        var reply = HostReply()
+        func add(_ entry: ListedName) -> Bool {
+            reply.isTruncated = reply.names.count == query.limit
+            if !reply.isTruncated { reply.names.append(entry) }
+            return !reply.isTruncated
+        }
+        while query.limit > 0, let first = next.take() {
+            try scan(from: first) { row in
+                guard row.name.starts(with: prefix) else { return false }
+                let name = row.name.dropFirst().dropLast(
+                    query.listsUploads ? UploadID.textLength + 1 : 0)
+                let summary = try ListedName.Summary(decoding: ByteBuffer(bytes: row.value[16...]))
+                if query.listsUploads, summary.upload == nil || name.count < query.prefix.count {
+                    return true
+                }
+                guard let common = query.commonPrefix(of: name) else {
+                    return add(ListedName(Array(name), summary))
+                }
+                if query.after.starts(with: common) || add(ListedName(common, nil)) {
+                    next = space + common + [Row.last]
+                }
+                return false
+            }
+        }
+        return reply
+    }
+}
+
+extension ListQuery {
+    fileprivate func commonPrefix(of name: ArraySlice<UInt8>) -> [UInt8]? {
+        guard let byte = delimiter.first else { return nil }
+        return name.indices.dropFirst(prefix.count)
+            .first { name[$0] == byte && name[$0...].starts(with: delimiter) }
+            .map { Array(name[..<($0 + delimiter.count)]) }
+    }
+}

@@ -1,0 +1,150 @@
+import BucketMessages
+import Bytes
+import Digests
+import LMDB
+import Platform
+
+/// An LMDB table whose keys, here called names, may have any length, and whose rows have checksums.
+///
+/// LMDB's keys have at most 511 bytes, so a long name is cut into segments. Each but the last has a
+/// *branch* row, and the rows below a branch share the hash of the name up to there as a prefix.
+struct NameTable: Sendable {
+    struct Row {
+        let name: [UInt8]
+        /// The value, which is empty in a row that is to be removed.
+        var value: [UInt8] = []
+    }
+
+    private static let segment = 480
+
+    private let environment: Environment
+
+    init(path: String) throws(LMDBError) {
+        var options = Environment.Options()
+        options.mapSize = 1 << 26
+        options.verifiesPages = true
+        environment = try Environment(path: path, options: options)
+    }
+
+    func close() { environment.close() }
+
+    static func remove(at path: String) {
+        for file in [path, path + "-lock"] { try? PosixDisk().remove(file) }
+    }
+
+    private static func head(below parent: ArraySlice<UInt8>) -> [UInt8] {
+        parent.isEmpty ? [0] : [1] + HashFunction.sha256.digest(Array(parent)).prefix(16)
+    }
+
+    /// Returns the key of the row for the segment at `start`; that of a branch has one more byte.
+    private static func key(of name: [UInt8], at start: Int) -> [UInt8] {
+        head(below: name[..<start]) + name[start...].prefix(segment)
+            + (name.count > start + segment ? [0] : [])
+    }
+
+    // MARK: Writing
+
+    /// Stores or removes rows, which must have different names, in one transaction.
+    func apply(_ rows: [Row]) throws(LMDBError) {
+        guard !rows.isEmpty else { return }
+        let sorted = rows.sorted { $0.name.lexicographicallyPrecedes($1.name) }
+        try environment.write { transaction throws(LMDBError) in
+            for row in sorted {
+                if row.value.isEmpty {
+                    try remove(row.name, transaction)
+                } else {
+                    try put(row, transaction)
+                }
+            }
+        }
+    }
+
+    private func put(_ row: Row, _ transaction: borrowing WriteTransaction) throws(LMDBError) {
+        for start in stride(from: 0, to: row.name.count, by: Self.segment) {
+            let key = Self.key(of: row.name, at: start)
+            var value = ByteBuffer(bytes: row.name.count > start + Self.segment ? [] : row.value)
+            let checksum = unsafe CRC32C.checksum(
+                value.readableBytesSpan, continuing: CRC32C.checksum(key.span.bytes))
+            value.writeInteger(checksum)
+            try unsafe transaction.put(
+                value.readableBytesSpan, for: key.span.bytes, in: environment.main)
+        }
+    }
+
+    private func remove(_ name: [UInt8], _ transaction: borrowing WriteTransaction)
+        throws(LMDBError)
+    {
+        for start in stride(from: 0, to: name.count, by: Self.segment).reversed() {
+            let key = Self.key(of: name, at: start)
+            _ = try unsafe transaction.delete(key.span.bytes, in: environment.main)
+            // A branch goes with its last row.
+            guard start > 0,
+                try scan(
+                    below: Array(name[..<start]), from: [], transaction.reading, { _ in false })
+            else { return }
+        }
+    }
+
+    // MARK: Reading
+
+    /// Visits the rows from a name on, in order, until `visit` returns `false`.
+    func scan(from first: [UInt8], _ visit: (Row) throws -> Bool) throws {
+        var failure: (any Error)?
+        _ = try environment.read { transaction throws(LMDBError) in
+            try scan(below: [], from: first[...], transaction) { row in
+                do {
+                    return try visit(row)
+                } catch {
+                    failure = error
+                    return false
+                }
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    /// Returns whether the scan has reached the end of the rows below `parent`.
+    private func scan(
+        below parent: [UInt8], from first: ArraySlice<UInt8>,
+        _ transaction: borrowing ReadTransaction,
+        _ visit: (Row) -> Bool
+    ) throws(LMDBError) -> Bool {
+        let head = Self.head(below: parent[...])
+        let start = head + first.prefix(Self.segment)
+        return try transaction.withCursor(in: environment.main) { cursor throws(LMDBError) in
+            var next = try unsafe row(cursor.seek(atOrAfter: start.span.bytes), after: head)
+            while let row = next {
+                if row.name.count > Self.segment {
+                    let segment = row.name.dropLast()
+                    let rest = first.starts(with: segment) ? first.dropFirst(Self.segment) : []
+                    guard try scan(below: parent + segment, from: rest, transaction, visit) else {
+                        return false
+                    }
+                } else if first.count <= Self.segment || !row.name.lexicographicallyPrecedes(first)
+                {
+                    guard
+                        visit(parent.isEmpty ? row : Row(name: parent + row.name, value: row.value))
+                    else { return false }
+                }
+                next = try self.row(cursor.next(), after: head)
+            }
+            return true
+        }
+    }
+
+    /// Returns a verified row without the `head` of its key, or `nil` if it has another.
+    private func row(_ record: consuming LMDB.Record?, after head: [UInt8]) throws(LMDBError)
+        -> Row?
+    {
+        guard let record else { return nil }
+        let key = unsafe record.keyBytes
+        let value = unsafe UnsafeRawBufferPointer(rebasing: record.valueBytes.dropLast(4))
+        let stored = unsafe record.valueBytes.suffix(4).reduce(0) { $0 << 8 | UInt32($1) }
+        guard unsafe stored == CRC32C.checksum(value, continuing: CRC32C.checksum(key)) else {
+            throw .poisoned(path: environment.path, reason: "a row fails its checksum")
+        }
+        guard unsafe key.starts(with: head) else { return nil }
+        return unsafe Row(
+            name: Array(UnsafeRawBufferPointer(rebasing: key[head.count...])), value: Array(value))
+    }
+}

@@ -1,0 +1,90 @@
+import BucketMessages
+import Bytes
+import LMDB
+
+/// Stores any number of rows that come in random order, in bounded memory.
+///
+/// Each batch of such rows would rewrite most pages of a large table. So they are first spread over
+/// ranges of names in a scratch table, and then stored range by range.
+final class RowSorter {
+    private let table: NameTable
+    private let scratchPath: String
+    private let batchBytes: Int
+    private let expectedRows: Int
+    private var rows: [NameTable.Row] = []
+    private var bytes = 0
+    private var scratch: NameTable?
+    /// The first name of every range but the first; the first batch is a sample for them.
+    private var bounds: [[UInt8]] = []
+    private var batches: UInt32 = 0
+
+    init(into table: NameTable, scratchPath: String, expectedRows: Int, batchBytes: Int = 24 << 20)
+    {
+        self.table = table
+        self.scratchPath = scratchPath
+        self.expectedRows = expectedRows
+        self.batchBytes = batchBytes
+        NameTable.remove(at: scratchPath)
+    }
+
+    deinit {
+        scratch?.close()
+        NameTable.remove(at: scratchPath)
+    }
+
+    func add(_ row: NameTable.Row) throws {
+        rows.append(row)
+        // Each of the two arrays also has a header.
+        bytes += row.name.count + row.value.count + 96
+        if bytes >= batchBytes { try spill() }
+    }
+
+    private func spill() throws {
+        rows.sort { $0.name.lexicographicallyPrecedes($1.name) }
+        if scratch == nil {
+            scratch = try NameTable(path: scratchPath)
+            let step = max(1, rows.count * rows.count / max(1, expectedRows))
+            bounds = stride(from: step, to: rows.count, by: step).map { rows[$0].name }
+        }
+        var rest = exchange(&rows, with: [])[...]
+        let blocks = (0...bounds.count).map { range in
+            var block = ByteBuffer()
+            while let row = rest.first,
+                range == bounds.count || row.name.lexicographicallyPrecedes(bounds[range])
+            {
+                block.put(bytes: row.name)
+                block.put(bytes: row.value)
+                rest.removeFirst()
+            }
+            return NameTable.Row(
+                name: Self.name(UInt32(range)) + Self.name(batches),
+                value: Array(block.readableBytesView))
+        }
+        try scratch?.apply(blocks)
+        batches += 1
+        bytes = 0
+    }
+
+    private static func name(_ number: UInt32) -> [UInt8] {
+        Array(ByteBuffer(integer: number).readableBytesView)
+    }
+
+    /// Stores all rows; `proceed` is called between batches, and may throw to stop.
+    func finish(proceed: () throws -> Void) throws {
+        guard let scratch else { return try table.apply(rows) }
+        try spill()
+        for range in 0...bounds.count {
+            try proceed()
+            let prefix = Self.name(UInt32(range))
+            try scratch.scan(from: prefix) { row in
+                guard row.name.starts(with: prefix) else { return false }
+                var block = ByteBuffer(bytes: row.value)
+                while block.readableBytes > 0 {
+                    rows.append(try NameTable.Row(name: block.bytes(), value: block.bytes()))
+                }
+                return true
+            }
+            try table.apply(exchange(&rows, with: []))
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import BucketMessages
+import Bytes
+import LMDB
+package import Model
+package import Needles
+
+extension StoredNeedle {
+    /// Returns a verified part of the file; blocks if the file is large.
+    func bytes(at offset: UInt64, count: UInt64) throws -> ByteBuffer {
+        let part: ByteBuffer? =
+            switch body {
+            case _ where offset + count > length || isCompressed: nil
+            case .bytes(let bytes):
+                bytes.getSlice(at: bytes.readerIndex + Int(offset), length: Int(count))
+            case .file(let file): try file.readAlone(offset..<offset + count)
+            }
+        guard let part, part.readableBytes == count else {
+            throw BucketError(
+                .failed, "file \(String(id, radix: 16)) is not the one that was stored")
+        }
+        return part
+    }
+}
+
+extension FileBody {
+    fileprivate func readAlone(_ range: Range<UInt64>) throws -> ByteBuffer {
+        expectReads(of: [range])
+        return try read(at: range.lowerBound, count: range.count)
+    }
+}
+
+extension NameRecord {
+    init(stored needle: StoredNeedle) throws {
+        try self.init(decoding: needle.bytes(at: 0, count: needle.length))
+    }
+}
+
+extension Volume {
+    /// Returns a small, live file if that needs no wait for the disk.
+    ///
+    /// Swift 6.3's optimizer crashes if this, or the next method, is inlined into an async function.
+    @inline(never)
+    func cachedFile(_ key: NeedleKey, cookie: UInt32) -> ByteBuffer? {
+        guard case .found(let needle)? = try? readCached(key, cookie: cookie), !needle.isCompressed,
+            case .bytes(let bytes) = needle.body
+        else { return nil }
+        return bytes
+    }
+
+    /// Returns whether a key has no record, if that shows without a wait for the disk.
+    @inline(never)
+    func isKnownToLack(_ key: NeedleKey) -> Bool {
+        // The first lookup has found the index in memory, so the second does not block.
+        guard case .notFound? = try? readCached(key, cookie: RecordKey.cookie) else { return false }
+        return (try? isLive(key)) == false
+    }
+
+    /// Returns whether a backup may write one file of a bucket; blocks.
+    ///
+    /// Chunks never change. An older record may name deleted chunks, so it replaces only a damaged one.
+    package func takesRestoredBucketFile(_ key: NeedleKey) -> Bool {
+        guard holdsNames else { return namedBucket != nil }
+        do {
+            _ = try record(key).map(NameRecord.init(stored:))
+            return false
+        } catch {
+            return BucketError(error).kind == .failed
+        }
+    }
+
+    /// Reads the file of a record; blocks.
+    func record(_ key: NeedleKey) throws -> StoredNeedle? {
+        if let needle = try read(key, cookie: RecordKey.cookie) { return needle }
+        // Damage to a cookie must not make the record look absent.
+        guard let stored = try cookie(of: key), stored.cookie != RecordKey.cookie else {
+            return nil
+        }
+        throw BucketError(.failed, "record \(String(key, radix: 16)) in volume \(id) is damaged")
+    }
+}
+
+extension BucketError {
+    /// Classifies an error of work that has changed no name.
+    init(_ error: any Error) {
+        switch error {
+        case let error as BucketError: self = error
+        case NeedleError.readOnly, NeedleError.diskFull, NeedleError.volumeFull, LMDBError.diskFull:
+            self.init(.full, "\(error)")
+        case NeedleError.damaged, NeedleError.cookieMismatch: self.init(.failed, "\(error)")
+        default: self.init(.unavailable, "\(error)")
+        }
+    }
+}

@@ -1,0 +1,128 @@
+import BucketMessages
+import Locks
+import Model
+
+/// What the requests of one gateway share; any of it may be outdated or lost without harm.
+package final class BucketCache: Sendable {
+    /// A bucket's names volume, or a data volume.
+    enum Subject: Hashable {
+        case names(BucketName)
+        case data(VolumeID)
+    }
+
+    struct Place {
+        let volume: VolumeID
+        let servers: [String]
+        fileprivate var checkedAt: Duration
+    }
+
+    private struct State {
+        var places: [Subject: Place] = [:]
+        /// Until when each server that has failed to respond is asked last.
+        var silent: [String: Duration] = [:]
+        /// The assigned ids for small files, by names volume; `next` is `nil` while more are asked for.
+        var spareIDs: [VolumeID: (next: FileID?, count: UInt64, until: Duration)] = [:]
+        var cleanups = 0
+    }
+
+    private static let entryLimit = 1 << 17
+    private static let placeLifetime = Duration.seconds(3)
+    private static let silenceTime = Duration.seconds(10)
+    /// Ids last only briefly, so that a quota or a full volume soon takes effect.
+    private static let idLifetime = Duration.seconds(1)
+    private static let refillWait = Duration.milliseconds(100)
+    private static let cleanupLimit = 16_384
+
+    package let settings: BucketSettings
+    private let state = Mutex(State())
+
+    package init(_ settings: BucketSettings) { self.settings = settings }
+
+    /// Returns a known place, and whether this caller should have it checked.
+    func place(of subject: Subject, now: Duration) -> (place: Place, isDue: Bool)? {
+        state.withLock { state in
+            guard let place = state.places[subject] else { return nil }
+            let isDue = now > place.checkedAt + Self.placeLifetime
+            if isDue { state.places[subject]?.checkedAt = now }
+            return (place, isDue)
+        }
+    }
+
+    @discardableResult
+    func note(_ reply: LeaderReply, for subject: Subject, now: Duration) -> Place {
+        let place = Place(volume: reply.volume, servers: reply.servers, checkedAt: now)
+        state.withLock { state in
+            if state.places.count >= Self.entryLimit { state.places = [:] }
+            state.places[subject] = place
+        }
+        return place
+    }
+
+    func forget(_ subject: Subject) { state.withLock { $0.places[subject] = nil } }
+
+    func noteSilence(of server: String, now: Duration) {
+        state.withLock { $0.silent[server] = now + Self.silenceTime }
+    }
+
+    func ordered(_ servers: [String], now: Duration) -> [String] {
+        state.withLock { state in
+            guard !state.silent.isEmpty else { return servers }
+            state.silent = state.silent.filter { $0.value > now }
+            return servers.filter { state.silent[$0] == nil }
+                + servers.filter { state.silent[$0] != nil }
+        }
+    }
+
+    // MARK: Ids
+
+    /// Returns a spare id, or `nil` if the caller has to ask for more, for which others wait briefly.
+    func takeID(for names: VolumeID, _ environment: any BucketEnvironment) async throws -> FileID? {
+        let deadline = environment.now + Self.refillWait
+        while case let now = environment.now, now < deadline {
+            let (id, waits) = state.withLock { state -> (FileID?, Bool) in
+                guard var spare = state.spareIDs[names], now < spare.until else {
+                    state.spareIDs[names] = (nil, 0, now + Self.refillWait)
+                    return (nil, false)
+                }
+                guard let id = spare.next else { return (nil, true) }
+                spare.next?.key += 1
+                spare.count -= 1
+                state.spareIDs[names] = spare.count > 0 ? spare : nil
+                return (id, false)
+            }
+            guard waits else { return id }
+            try await environment.sleep(.milliseconds(2))
+        }
+        return nil
+    }
+
+    func keepIDs(from first: FileID, count: UInt64, for names: VolumeID, now: Duration) {
+        state.withLock { state in
+            if state.spareIDs.count >= Self.entryLimit { state.spareIDs = [:] }
+            state.spareIDs[names] = (first, count, now + Self.idLifetime)
+        }
+    }
+
+    func dropIDs(for names: VolumeID) { state.withLock { $0.spareIDs[names] = nil } }
+
+    // MARK: Cleanups
+
+    /// The number of deletions that go on after their request's response.
+    package var cleanups: Int { state.withLock { $0.cleanups } }
+
+    /// Runs work in the background; if it fails, or too much is running, a sweep makes up for it.
+    func cleanUp(
+        in environment: any BucketEnvironment, _ work: @escaping @Sendable () async throws -> Void
+    ) {
+        let hasRoom = state.withLock { state in
+            guard state.cleanups < Self.cleanupLimit else { return false }
+            state.cleanups += 1
+            return true
+        }
+        guard hasRoom else { return }
+        environment.spawn {
+            try? await work()
+            self.state.withLock { $0.cleanups -= 1 }
+        }
+    }
+}

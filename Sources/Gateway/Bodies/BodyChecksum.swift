@@ -1,0 +1,103 @@
+import Bytes
+import CISAL
+import Digests
+import Platform
+
+/// Computes one of the checksums that a client can send in a header `x-amz-checksum-*`.
+struct BodyChecksum {
+    enum Algorithm: String, CaseIterable {
+        case crc32, crc32c, crc64nvme, sha1, sha256
+
+        static let headerPrefix = "x-amz-checksum-"
+
+        var header: String { Self.headerPrefix + rawValue }
+
+        var element: StaticString {
+            switch self {
+            case .crc32: "ChecksumCRC32"
+            case .crc32c: "ChecksumCRC32C"
+            case .crc64nvme: "ChecksumCRC64NVME"
+            case .sha1: "ChecksumSHA1"
+            case .sha256: "ChecksumSHA256"
+            }
+        }
+
+        /// Returns the algorithm of the checksum in a request's headers or trailer, if it has one.
+        init?(_ call: S3Call) throws {
+            let names =
+                (Array(call.headers.keys)
+                + (call["x-amz-trailer"]?.listItems ?? []).map { $0.lowercased() })
+                .filter { $0.hasPrefix(Self.headerPrefix) }.map {
+                    String($0.dropFirst(Self.headerPrefix.count))
+                }
+                .filter { !["algorithm", "mode", "type"].contains($0) }
+            guard let name = names.first else { return nil }
+            guard Set(names).count == 1 else {
+                throw S3Error.invalidRequest("a request can have one x-amz-checksum")
+            }
+            guard let known = Self(rawValue: name) else {
+                throw S3Error.notImplemented("the checksum \(name.debugDescription)")
+            }
+            self = known
+        }
+    }
+
+    /// The effect on CRC-64/NVME of each byte, followed by 0 to 7 others; Debian's ISA-L lacks this CRC.
+    private static let table: [UInt64] = (0..<2048).map { (index: Int) in
+        var crc = UInt64(index % 256)
+        let polynomial: UInt64 = 0x9a6c_9329_ac4b_c9b5
+        for _ in 0..<8 + index / 256 * 8 {
+            crc = (crc >> 1) ^ (crc.isMultiple(of: 2) ? 0 : polynomial)
+        }
+        return crc
+    }
+
+    let algorithm: Algorithm
+    private let digest: RunningDigest?
+    private var crc: UInt64 = 0
+
+    init(_ algorithm: Algorithm) {
+        self.algorithm = algorithm
+        digest =
+            algorithm == .sha1
+            ? RunningDigest(.sha1) : algorithm == .sha256 ? RunningDigest(.sha256) : nil
+    }
+
+    mutating func update(_ piece: ByteBuffer) {
+        switch algorithm {
+        case .sha1, .sha256: digest?.update(piece.readableBytesSpan)
+        case .crc32c:
+            crc = UInt64(CRC32C.checksum(piece.readableBytesSpan, continuing: UInt32(crc)))
+        case .crc64nvme: crc = Self.crc64(piece, continuing: crc)
+        case .crc32:
+            crc = unsafe piece.withUnsafeReadableBytes { [crc] in
+                unsafe UInt64(crc32_gzip_refl(UInt32(crc), $0.baseAddress, UInt64($0.count)))
+            }
+        }
+    }
+
+    private static func crc64(_ piece: ByteBuffer, continuing previous: UInt64) -> UInt64 {
+        let table = table
+        var rest = piece
+        var crc = ~previous
+        while let word = rest.readInteger(endianness: .little, as: UInt64.self) {
+            let mixed = exchange(&crc, with: 0) ^ word
+            for place in 0..<8 {
+                crc ^= table[(7 - place) * 256 + Int(mixed &>> UInt64(8 * place) & 255)]
+            }
+        }
+        while let byte = rest.readInteger(as: UInt8.self) {
+            crc = crc >> 8 ^ table[Int((crc ^ UInt64(byte)) & 255)]
+        }
+        return ~crc
+    }
+
+    /// Returns the checksum in Base64.
+    func finish() -> String {
+        Base64.encode(
+            digest?.finish()
+                ?? Array(
+                    ByteBuffer(integer: crc).readableBytesView.suffix(
+                        algorithm == .crc64nvme ? 8 : 4)))
+    }
+}

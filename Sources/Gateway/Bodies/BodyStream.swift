@@ -1,0 +1,77 @@
+import Bytes
+import HTTPServer
+
+/// The bytes of a request's body as they were sent.
+protocol RawBody: AnyObject {
+    /// Returns the next piece, which is not empty, or `nil` at the end.
+    func next() async throws -> ByteBuffer?
+}
+
+/// Reads a body no faster than its consumer asks for it; it is confined to the request's event loop.
+final class BodyStream: BodySink, RawBody {
+    /// The unread bytes at which the connection pauses.
+    private static let bufferLimit = 256 << 10
+
+    private let exchange: Exchange
+    private var pieces: ArraySlice<ByteBuffer> = []
+    private var buffered = 0
+    private var hasBegun = false
+    private var isPaused = false
+    private var outcome: Result<Void, S3Error>?
+    private var waiter: CheckedContinuation<Void, Never>?
+
+    init(_ exchange: Exchange) { self.exchange = exchange }
+
+    func next() async throws -> ByteBuffer? {
+        if !Swift.exchange(&hasBegun, with: true) {
+            // The caller limits the body by its announced length.
+            if exchange.isConnected {
+                exchange.readBody(limit: .max, into: self)
+            } else {
+                failed(.disconnected)
+            }
+        }
+        while pieces.isEmpty, outcome == nil {
+            if Swift.exchange(&isPaused, with: false) {
+                exchange.resumeReading()
+            } else {
+                await withCheckedContinuation {
+                    // The loop may have had a turn since the check.
+                    if pieces.isEmpty, outcome == nil { waiter = $0 } else { $0.resume() }
+                }
+            }
+        }
+        try outcome?.get()
+        guard let piece = pieces.first else { return nil }
+        pieces = pieces.count == 1 ? [] : pieces.dropFirst()
+        buffered -= piece.readableBytes
+        return piece
+    }
+
+    func receive(_ piece: ByteBuffer) {
+        pieces.append(piece)
+        buffered += piece.readableBytes
+        // A small piece can keep a large receive buffer alive, so their number is limited too.
+        if buffered >= Self.bufferLimit || pieces.count >= 8, !Swift.exchange(&isPaused, with: true)
+        {
+            exchange.pauseReading()
+        }
+        waiter.take()?.resume()
+    }
+
+    func end() {
+        outcome = .success(())
+        release()
+        waiter.take()?.resume()
+    }
+
+    func failed(_ error: BodyError) {
+        outcome = .failure(
+            S3Error(
+                400, error == .timedOut ? "RequestTimeout" : "IncompleteBody", error.description))
+        waiter.take()?.resume()
+    }
+
+    /// Lets the connection go on, once nothing more of the body will be read.
+    func release() { if Swift.exchange(&isPaused, with: false) { exchange.resumeReading() } }
+}

@@ -1,0 +1,89 @@
+import BucketMessages
+import Buckets
+import Bytes
+import Digests
+import HTTPServer
+import Model
+
+/// A request's content, which is checked against the length, digests and signatures that came with it.
+final class CheckedBody: ObjectSource {
+    let length: UInt64
+    private let call: S3Call
+    private var raw: any RawBody
+    private var pending = ByteBuffer()
+    private var sha256: RunningDigest?
+    private var checksum: BodyChecksum?
+
+    init(_ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64) throws {
+        self.call = call
+        self.raw = raw
+        var length = call.http.isChunked ? nil : call.http.contentLength ?? 0
+        switch call["x-amz-content-sha256"] ?? Signature.unsignedPayload {
+        case Signature.unsignedPayload: break
+        case "STREAMING-UNSIGNED-PAYLOAD-TRAILER": self.raw = ChunkedBody(raw, signedAfter: nil)
+        case "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER":
+            self.raw = ChunkedBody(raw, signedAfter: signature)
+        case let digest where digest.utf8.count == 64: sha256 = RunningDigest(.sha256)
+        default:
+            throw S3Error.invalidArgument(
+                "x-amz-content-sha256 is neither a digest nor a supported way of signing")
+        }
+        if self.raw is ChunkedBody {
+            length = call["x-amz-decoded-content-length"].flatMap { UInt64($0) }
+        } else if let decoded = call["x-amz-decoded-content-length"], UInt64(decoded) != length {
+            // The framing of the chunks would be stored as content.
+            throw S3Error.invalidRequest(
+                "a body in aws-chunked needs an x-amz-content-sha256 that begins with STREAMING")
+        }
+        guard let length else {
+            throw S3Error(
+                411, "MissingContentLength", "the request must state the length of its content")
+        }
+        guard length <= limit else {
+            throw S3Error(400, "EntityTooLarge", "the body of this request can have \(limit) bytes")
+        }
+        if let md5 = call["content-md5"], md5.utf8.count != 24 || !md5.hasSuffix("==") {
+            throw S3Error(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
+        }
+        self.length = length
+        checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
+    }
+
+    private var wrongLength: S3Error {
+        S3Error(
+            400, "IncompleteBody", "the body does not have the \(length) bytes that it announced")
+    }
+
+    func read(_ count: Int) async throws -> ByteBuffer {
+        var bytes = ByteBuffer()
+        while case let left = count - bytes.readableBytes, left > 0 {
+            if pending.readableBytes == 0 { pending = try await raw.next() ?? ByteBuffer() }
+            guard pending.readableBytes > 0,
+                let piece = pending.readSlice(length: min(left, pending.readableBytes))
+            else { throw wrongLength }
+            sha256?.update(piece.readableBytesSpan)
+            checksum?.update(piece)
+            bytes.reserveCapacity(minimumWritableBytes: left)
+            bytes.writeImmutableBuffer(piece)
+        }
+        return bytes
+    }
+
+    func verify(md5: [UInt8]) async throws -> [ObjectHeader] {
+        guard pending.readableBytes == 0, try await raw.next() == nil else { throw wrongLength }
+        if let sha256, sha256.finish().hex != call["x-amz-content-sha256"]?.lowercased() {
+            throw S3Error(
+                400, "XAmzContentSHA256Mismatch", "the body does not match x-amz-content-sha256")
+        }
+        if let claimed = call["content-md5"], claimed != Base64.encode(md5) {
+            throw S3Error(400, "BadDigest", "the body does not match Content-MD5")
+        }
+        guard let checksum else { return [] }
+        let header = ObjectHeader(checksum.algorithm.header, checksum.finish())
+        guard header.value == call[header.name] ?? (raw as? ChunkedBody)?.trailer[header.name]
+        else {
+            throw S3Error(400, "BadDigest", "the body does not match \(header.name)")
+        }
+        return [header]
+    }
+}

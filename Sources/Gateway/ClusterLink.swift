@@ -1,0 +1,140 @@
+package import Access
+package import BucketMessages
+import Buckets
+import Bytes
+package import ClusterClient
+import HTTPClient
+import Locks
+import Platform
+package import Sockets
+
+/// A gateway's connections to the masters and the volume servers.
+package final class ClusterLink: Sendable {
+    /// The volume server in the same process, which is called without the network.
+    package typealias Neighbor = (
+        url: String, perform: @Sendable (HostRequest, Loop) async throws(BucketError) -> HostReply
+    )
+
+    /// The link for tasks that run on one event loop.
+    package struct OnLoop: Sendable {
+        fileprivate let link: ClusterLink
+        package let loop: Loop
+    }
+
+    private let http: HTTPClient
+    private let masters: ClusterClient
+    private let access: AccessControl
+    private let neighbor: Neighbor?
+    private let clock = Stopwatch()
+    /// The source of tags, which must differ but need not be secret.
+    private let generator = Mutex(SeededGenerator(seed: .random(in: .min ... .max)))
+
+    package init(
+        masters: MasterList, loops: Loops, access: AccessControl, neighbor: Neighbor? = nil
+    ) {
+        var limits = HTTPClient.Limits()
+        limits.collected = HostRequest.byteLimit
+        limits.connections = 512
+        http = HTTPClient(loops: loops, limits: limits)
+        self.masters = .lasting(masters: masters, http: http, loops: loops)
+        self.access = access
+        self.neighbor = neighbor
+    }
+
+    package func on(_ loop: Loop) -> OnLoop { OnLoop(link: self, loop: loop) }
+
+    func close() { http.shutdown() }
+
+    private func message(_ request: HostRequest, to server: String) -> ClientRequest {
+        let fields = request.encoded
+        let payload = request.payload
+        var headers = [
+            (name: "Content-Length", value: "\(fields.readableBytes + payload.readableBytes)")
+        ]
+        if let token = access.policy.gatewayTokens.sign(HostRequest.tokenSubject, for: .server) {
+            headers.append(("Authorization", "Bearer \(token)"))
+        }
+        var head = ClientRequest.head("POST", HostRequest.path, to: server, headers: headers)
+        head.writeImmutableBuffer(fields)
+        var message = ClientRequest(
+            address: server, head: head,
+            body: payload.readableBytes > 0 ? .bytes(payload, tail: ByteBuffer()) : .none)
+        message.identity = server
+        message.isSentOnce = !request.operation.isRepeatable
+        return message
+    }
+}
+
+extension ClusterLink.OnLoop: BucketEnvironment {
+    package func ask(_ request: LeaderRequest) async throws(BucketError) -> LeaderReply {
+        let response: ClusterClient.Response
+        let master: String
+        do {
+            (response, master) = try await link.masters.askMaster(
+                "finding a bucket", request.target, method: "POST")
+        } catch {
+            throw BucketError(.unavailable, "\(error)")
+        }
+        guard response.status == 200, let reply = response.decoded(LeaderReply.self) else {
+            if response.isRefusalOrFault || response.requiresTLS {
+                throw BucketError(
+                    response.status > 500 ? .unavailable : .failed, "\(master): \(response.failure)"
+                )
+            }
+            throw BucketError(
+                .oldServer,
+                "buckets need release 0.6 on every master, without -disableHttp: check \(master)")
+        }
+        if let failure = reply.failure { throw failure }
+        return reply
+    }
+
+    package func send(_ request: HostRequest, to server: String, timeout: Duration)
+        async throws(BucketError) -> HostReply
+    {
+        if let neighbor = link.neighbor, neighbor.url == server {
+            return try await neighbor.perform(request, loop)
+        }
+        let result = await withCheckedContinuation { continuation in
+            var message = link.message(request, to: server)
+            message.timeout = timeout
+            link.http.send(message, on: loop) { continuation.resume(returning: $0) }
+        }
+        switch result {
+        case .failure(let error):
+            // A connection that takes long to fail makes the server be asked last for a while.
+            let hasNoEffect = error.isBeforeSending && !request.operation.isRepeatable
+            throw BucketError(hasNoEffect ? .unavailable : .unknown, "\(error)")
+        case .success(let response) where response.status == 200:
+            do {
+                return try HostReply(body: response.body, for: request)
+            } catch {
+                throw BucketError(.unknown, error.description)
+            }
+        case .success(let response):
+            let text = String(decoding: response.body.readableBytesView.prefix(1024), as: UTF8.self)
+            if let kind = response.head.header(HostRequest.errorHeader) {
+                throw BucketError(BucketError.Kind(rawValue: kind) ?? .unknown, text)
+            }
+            let reason = response.head.header(AccessControl.refusalHeader) ?? text
+            let advice =
+                response.status == 400 ? "; buckets need release 0.6 on every volume server" : ""
+            throw BucketError(
+                response.status < 500 ? .failed : .unknown,
+                "status \(response.status): \(reason)\(advice)")
+        }
+    }
+
+    package func sleep(_ duration: Duration) async throws(BucketError) {
+        guard (try? await Task.sleep(for: duration)) != nil else {
+            throw BucketError(.unavailable, "the gateway is stopping")
+        }
+    }
+
+    package func spawn(_ work: @escaping @Sendable () async -> Void) {
+        loop.spawn(work)
+    }
+    package var now: Duration { link.clock.elapsed }
+    package var wallClock: UInt64 { WallClock.nanoseconds / 1_000_000 }
+    package func random() -> UInt64 { link.generator.withLock { $0.next() } }
+}

@@ -1,0 +1,45 @@
+import BucketMessages
+import Buckets
+import HTTPServer
+import Model
+
+/// The `If-` headers of a request, or those for the source of a copy.
+struct Conditions: Sendable {
+    private var match, noneMatch: String?
+    private var modifiedSince, unmodifiedSince: Int64?
+
+    init(match: String?) { self.match = match }
+
+    init(_ call: S3Call, prefix: String = "") {
+        match = call[prefix + "if-match"]
+        noneMatch = call[prefix + "if-none-match"]
+        modifiedSince = call[prefix + "if-modified-since"].flatMap { HTTPDate.parse($0) }
+        unmodifiedSince = call[prefix + "if-unmodified-since"].flatMap { HTTPDate.parse($0) }
+    }
+
+    private static func lists(_ record: NameRecord, _ tags: String) -> Bool {
+        tags.listItems.contains {
+            $0 == "*" || record.etag.isNamed(by: $0.hasPrefix("W/") ? $0.dropFirst(2) : $0)
+        }
+    }
+
+    /// Returns whether a read has to send the object, or throws if it must not.
+    func isModified(_ record: NameRecord) throws -> Bool {
+        let second = Int64(record.modified / 1000)
+        guard match.map({ Self.lists(record, $0) }) ?? (second <= unmodifiedSince ?? .max) else {
+            throw S3Error.preconditionFailed
+        }
+        return noneMatch.map { !Self.lists(record, $0) } ?? (second > modifiedSince ?? .min)
+    }
+
+    /// Throws unless the object, or the lack of one, meets all conditions.
+    func require(_ record: NameRecord?) throws {
+        if record == nil, match != nil { throw BucketObject.absence }
+        if let record, try !isModified(record) { throw S3Error.preconditionFailed }
+    }
+}
+
+extension ETag {
+    /// Returns whether `text` is this tag, with or without quotes.
+    func isNamed(by text: Substring) -> Bool { text.trimming { $0 == "\"" } == description }
+}

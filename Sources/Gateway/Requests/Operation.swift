@@ -1,0 +1,91 @@
+import HTTPServer
+
+/// The calls that the gateway serves; it refuses a request that asks for anything else.
+enum Operation: CaseIterable {
+    case listBuckets, createBucket, headBucket, deleteBucket, getSetting
+    case listObjects, listVersions, listUploads, deleteObjects
+    case getObject, getTags, putObject, deleteObject
+    case beginUpload, putPart, listParts, completeUpload, abortUpload
+
+    /// The parameters that make a request mean another call.
+    private static let subresources = Set(BucketCalls.settings).union([
+        "abac", "accelerate", "acl", "analytics", "annotation", "attributes", "delete",
+        "intelligent-tiering",
+        "inventory", "legal-hold", "logging", "metadataConfiguration", "metadataInventoryTable",
+        "metadataJournalTable", "metadataTable", "metrics", "notification", "policyStatus",
+        "renameObject",
+        "requestPayment", "restore", "retention", "select", "session", "torrent", "uploadId",
+        "uploads", "versions",
+    ])
+
+    /// The beginnings of the headers that ask for a missing feature, with the values that do not.
+    private static let refusedHeaders: [(prefix: String, harmless: [String])] = [
+        ("x-amz-server-side-encryption", []), ("x-amz-copy-source-server-side-encryption", []),
+        ("x-amz-object-lock-", []), ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
+        ("x-amz-grant-", []), ("x-amz-acl", ["private", "bucket-owner-full-control"]),
+        ("x-amz-tagging", ["COPY", "REPLACE"]), ("x-amz-website-redirect-location", []),
+        ("x-amz-storage-class", ["STANDARD", "REDUCED_REDUNDANCY"]),
+        ("x-amz-write-offset-bytes", []),
+        ("x-amz-if-match-", []), ("x-amz-security-token", []),
+    ]
+
+    init(_ call: S3Call) throws {
+        for (name, value) in call.headers where name.hasPrefix("x-amz-") && !value.isEmpty {
+            guard let refused = Self.refusedHeaders.first(where: { name.hasPrefix($0.prefix) }),
+                !refused.harmless.contains(value)
+            else { continue }
+            throw S3Error.notImplemented(refused.harmless.isEmpty ? name : "this value of \(name)")
+        }
+        try S3Call.check(version: call.query["versionId"])
+        let method = call.http.method
+        let isReading = method == .get || method == .head
+        // A parameter of a future call must not turn that call into a plain put or delete.
+        let subresource = call.query.items.filter { name, value in
+            Self.subresources.contains(name)
+                || (!isReading && value.isEmpty && !name.lowercased().hasPrefix("x-"))
+        }.map(\.name).joined(separator: "&")
+        let operation =
+            if call.bucket == nil {
+                method == .get && subresource.isEmpty ? Self.listBuckets : nil
+            } else if call.name.isEmpty {
+                Self.forBucket(method, subresource)
+            } else {
+                Self.forObject(method, subresource)
+            }
+        guard let operation else {
+            throw S3Error.notImplemented(
+                "\(method) \(subresource.isEmpty ? "here" : "with \(subresource.debugDescription)")"
+            )
+        }
+        self = operation
+    }
+
+    private static func forBucket(_ method: HTTPMethod, _ subresource: String) -> Operation? {
+        switch (method, subresource) {
+        case (.put, ""): .createBucket
+        case (.head, ""): .headBucket
+        case (.delete, ""): .deleteBucket
+        case (.get, ""): .listObjects
+        case (.get, "versions"): .listVersions
+        case (.get, "uploads"): .listUploads
+        case (.get, _) where BucketCalls.settings.contains(subresource): .getSetting
+        case (.post, "delete"): .deleteObjects
+        default: nil
+        }
+    }
+
+    private static func forObject(_ method: HTTPMethod, _ subresource: String) -> Operation? {
+        switch (method, subresource) {
+        case (.get, ""), (.head, ""): .getObject
+        case (.get, "tagging"): .getTags
+        case (.put, ""): .putObject
+        case (.delete, ""): .deleteObject
+        case (.post, "uploads"): .beginUpload
+        case (.put, "uploadId"): .putPart
+        case (.get, "uploadId"): .listParts
+        case (.post, "uploadId"): .completeUpload
+        case (.delete, "uploadId"): .abortUpload
+        default: nil
+        }
+    }
+}

@@ -1,0 +1,60 @@
+import BucketMessages
+
+/// An error response, with one of S3's codes.
+struct S3Error: Error, Equatable {
+    let status: Int
+    let code: String
+    let message: String
+    var headers: [ObjectHeader] = []
+
+    init(_ status: Int, _ code: String, _ message: String) {
+        self.status = status
+        self.code = code
+        self.message = message
+    }
+
+    static func invalidArgument(_ message: String) -> S3Error {
+        S3Error(400, "InvalidArgument", message)
+    }
+    static func invalidRequest(_ message: String) -> S3Error {
+        S3Error(400, "InvalidRequest", message)
+    }
+    static func malformedXML(_ message: String) -> S3Error { S3Error(400, "MalformedXML", message) }
+    static func denied(_ message: String) -> S3Error { S3Error(403, "AccessDenied", message) }
+
+    static func notImplemented(_ feature: String) -> S3Error {
+        S3Error(501, "NotImplemented", "this gateway does not support \(feature)")
+    }
+
+    static let preconditionFailed = S3Error(
+        412, "PreconditionFailed", "the object does not meet a condition of the request")
+
+    init(_ error: any Error) {
+        guard let error = error as? BucketError else {
+            self = error as? S3Error ?? S3Error(500, "InternalError", "\(error)")
+            return
+        }
+        let (status, code) =
+            switch error.kind {
+            case .unavailable, .unknown, .conflict, .sealed: (503, "ServiceUnavailable")
+            case .failed: (500, "InternalError")
+            case .full: (507, "InsufficientStorage")
+            case .overQuota: (403, "QuotaExceeded")
+            case .standby: (403, "AccessDenied")
+            case .oldServer: (501, "NotImplemented")
+            case .noBucket: (404, "NoSuchBucket")
+            case .bucketNotEmpty: (409, "BucketNotEmpty")
+            case .nameTaken: (409, "BucketAlreadyExists")
+            case .tooManyBuckets: (400, "TooManyBuckets")
+            case .noObject: (404, "NoSuchKey")
+            case .tooSlow: (400, "RequestTimeout")
+            case .tooLarge: (400, "EntityTooLarge")
+            case .noUpload: (404, "NoSuchUpload")
+            case .invalidPart: (400, "InvalidPart")
+            case .smallPart: (400, "EntityTooSmall")
+            }
+        self.init(
+            status, code,
+            error.description + (error.kind == .unknown ? "; it may have taken effect" : ""))
+    }
+}

@@ -1,0 +1,46 @@
+import BucketMessages
+import HTTPServer
+
+/// The response to a call.
+struct S3Response {
+    var status = 200
+    var headers: [ObjectHeader] = []
+    var body = ResponseBody.empty
+
+    static var noContent: S3Response { S3Response(status: 204, body: .none) }
+
+    static func document(
+        _ root: StaticString, hasNamespace: Bool = true, _ body: (inout XMLWriter) -> Void
+    ) -> S3Response {
+        S3Response(
+            headers: [ObjectHeader("Content-Type", "application/xml")],
+            body: .bytes(XMLWriter.document(root, hasNamespace: hasNamespace, body)))
+    }
+
+    static func stored(_ record: NameRecord) -> S3Response {
+        S3Response(
+            headers: [ObjectHeader("ETag", record.etag.quoted)]
+                + record.headers.filter(\.isChecksum))
+    }
+
+    static func copied(_ record: NameRecord, _ root: StaticString) -> S3Response {
+        document(root) {
+            $0.add("LastModified", time: record.modified)
+            $0.add(record.etag)
+        }
+    }
+
+    static func failure(_ error: S3Error) -> S3Response {
+        var response = document("Error", hasNamespace: false) {
+            $0.add("Code", error.code)
+            $0.add("Message", error.message)
+        }
+        response.status = error.status
+        response.headers += error.headers
+        return response
+    }
+}
+
+extension ObjectHeader {
+    var isChecksum: Bool { name.hasPrefix(BodyChecksum.Algorithm.headerPrefix) }
+}

@@ -1,0 +1,151 @@
+import Allocation
+import BucketMessages
+import Cluster
+import Model
+import ReplicaControl
+
+/// Decides from the leader's state whether a bucket exists, where it is, and whether it may be swept.
+struct BucketDirectory {
+    /// The most buckets in a cluster.
+    private static let limit = 10_000
+
+    let topology: Topology
+    let isWarmingUp: Bool
+
+    private var table: BucketTable { topology.catalog.buckets }
+
+    /// Throws unless the catalog has every bucket, which that of new masters does not at first.
+    private func requireComplete() throws(BucketError) {
+        guard topology.catalog.isEnabled else {
+            throw BucketError(.oldServer, "buckets need the masters' catalog: finish their upgrade")
+        }
+        let isComplete =
+            !isWarmingUp && !topology.servers.values.isEmpty && topology.outdated.isEmpty
+            && topology.servers.values.allSatisfy { server in
+                server.absences.allSatisfy {
+                    $0.value != .opening || topology.catalog.contains($0.key)
+                }
+            }
+            && topology.layouts.allSatisfy { layout in
+                BucketName(collection: layout.key.collection) == nil
+                    || layout.volumes.allSatisfy(topology.catalog.contains)
+            }
+        guard !isComplete else { return }
+        throw BucketError(.unavailable, "the leader is still waiting for its volume servers")
+    }
+
+    func list() throws(BucketError) -> LeaderReply {
+        try requireComplete()
+        var reply = LeaderReply()
+        reply.buckets = table.all.map(\.description)
+        return reply
+    }
+
+    /// Returns a bucket's names volume, which must be `expected` unless that is 0.
+    func find(_ bucket: BucketName, expected: VolumeID = 0) throws(BucketError) -> LeaderReply {
+        let volumes = table[bucket]
+        guard volumes.names.count <= 1 else {
+            throw BucketError(
+                .failed,
+                "bucket \(bucket) has several names volumes (\(volumes.names.sorted().listed(8))): "
+                    + "the last is the newest; delete those that you do not want with `weed volume delete`"
+            )
+        }
+        guard let id = volumes.names.first, expected == 0 || id == expected else {
+            try requireComplete()
+            if volumes.names.isEmpty, !volumes.data.isEmpty {
+                throw BucketError(.failed, Self.lackOfNames(bucket))
+            }
+            throw BucketError(.noBucket, "there is no bucket \(bucket)")
+        }
+        guard let row = topology.catalog[id], row.stage == .established, row.mode != .compatibility
+        else {
+            throw BucketError(
+                .unavailable,
+                "volume \(id), with the names of bucket \(bucket), is not ready: see `weed status`")
+        }
+        return locate(id)
+    }
+
+    private static func lackOfNames(_ bucket: BucketName) -> String {
+        "the collection \(bucket.dataCollection) exists, but no names for it: if it is an ordinary "
+            + "collection, choose another name; otherwise start the servers of \(bucket.namesCollection)"
+    }
+
+    /// Returns the members of a volume; those that have not reached this leader may still serve.
+    func locate(_ id: VolumeID) -> LeaderReply {
+        let connected = ReplicaSet(id, in: topology).flatMap { $0.isLive ? $0.members : nil } ?? []
+        var reply = LeaderReply(volume: id, servers: connected.map(\.server.url))
+        let absent = (topology.memberDirectories(of: id) ?? []).map(\.url).filter {
+            !reply.servers.contains($0)
+        }
+        reply.servers = isWarmingUp ? (reply.servers + absent).sorted() : reply.servers + absent
+        return reply
+    }
+
+    /// Returns whether a bucket still has to be created, or throws why it cannot be.
+    func needsCreation(_ bucket: BucketName) throws(BucketError) -> Bool {
+        guard table[bucket].names.isEmpty else { return false }
+        if let reason = topology.catalog.site.state.refusal() {
+            throw BucketError(.standby, reason)
+        }
+        try requireComplete()
+        let hasShards = topology.servers.values.contains {
+            $0.unconvertedShards.collections.contains(bucket.dataCollection)
+        }
+        guard table[bucket].data.isEmpty, !hasShards else {
+            throw BucketError(.nameTaken, Self.lackOfNames(bucket))
+        }
+        if let old = topology.sortedServers.first(where: { !$0.supports(.buckets) }) {
+            throw BucketError(
+                .oldServer, "buckets need release 0.6 on every volume server: upgrade \(old.url)")
+        }
+        guard table.all.count < Self.limit else {
+            throw BucketError(.tooManyBuckets, "a cluster can have \(Self.limit) buckets")
+        }
+        return true
+    }
+
+    /// Returns the layouts for a names volume, the best first.
+    ///
+    /// Uploads can go to other data volumes while a server is down, but the names need a third replica.
+    func layouts(ofNames bucket: BucketName, beside data: LayoutKey) -> [LayoutKey] {
+        let stored = data.replication.stored
+        let raised: [UInt8] =
+            data.replication.copies == 2 ? (stored == 1 ? [1, 10] : [stored, 10, 1]) : []
+        return (raised + [0]).flatMap { addition in
+            ["ssd", data.diskType].map {
+                LayoutKey(
+                    collection: bucket.namesCollection,
+                    replication: ReplicaPlacement(stored: stored + addition),
+                    diskType: $0)
+            }
+        }
+    }
+
+    /// Returns a bucket's data volumes, unless it may have names that its members do not show.
+    func survey(
+        _ bucket: BucketName, names: VolumeID, _ scheduler: Scheduler, _ conditions: Conditions
+    )
+        throws(BucketError) -> LeaderReply
+    {
+        try requireComplete()
+        var reply = try find(bucket, expected: names)
+        let site = topology.catalog.site
+        guard site.state.role.servesClients, !site.awaitsResolution else {
+            throw BucketError(.standby, "this site is a standby, or `weed mirror resolve` is due")
+        }
+        reply.dataVolumes = table[bucket].data.sorted().filter {
+            topology.catalog[$0]?.stage != .creating
+        }
+        for id in [names] + reply.dataVolumes {
+            guard let set = ReplicaSet(id, in: topology), set.unlisted.isEmpty,
+                !scheduler.isArriving(id, conditions),
+                VolumeHealth(set, topology, scheduler, conditions).isHealthy
+            else {
+                throw BucketError(.unavailable, "volume \(id) is not healthy: see `weed status`")
+            }
+        }
+        return reply
+    }
+}

@@ -1,0 +1,142 @@
+import Allocation
+import BucketMessages
+import Locks
+import Log
+import Model
+import ReplicaControl
+
+/// Carries out the requests of S3 gateways on the leader.
+struct BucketRequests {
+    let core: MasterCore
+
+    func reply(_ parameters: Parameters) async -> Reply {
+        guard let request = LeaderRequest(parameters: { parameters[$0] }) else {
+            return .error(400, "this route is for weed's S3 gateway")
+        }
+        var reply = LeaderReply()
+        do {
+            try await core.awaitCatalog()
+            reply = try await perform(request)
+        } catch {
+            reply.failure = error as? BucketError ?? BucketError(.unavailable, "\(error)")
+        }
+        return .json { $0.encode(reply) }
+    }
+
+    private func read<R: Sendable>(_ body: (BucketDirectory) throws -> R) throws -> R {
+        try core.shared.withLock { shared in
+            Result {
+                guard shared.leader?.term != nil else {
+                    throw BucketError(.unavailable, Refusal.lostLeadership.text)
+                }
+                return try body(
+                    BucketDirectory(
+                        topology: shared.topology, isWarmingUp: shared.warmUpSecondsLeft != nil))
+            }
+        }.get()
+    }
+
+    private func perform(_ request: LeaderRequest) async throws -> LeaderReply {
+        switch (request.action, request.bucket) {
+        case (.list, _): return try read { try $0.list() }
+        case (.locate, _): return try read { $0.locate(request.volume) }
+        case (_, nil): throw BucketError(.failed, BucketName.rule)
+        case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
+        case (.create, let bucket?): return try await create(bucket)
+        case (.delete, let bucket?):
+            try await exclusively(bucket) { try await delete(bucket, names: request.volume) }
+            return LeaderReply()
+        case (.assign, let bucket?): return try await assign(request, in: bucket)
+        case (.survey, let bucket?):
+            let view = try core.requireLeader()
+            return try BucketDirectory(
+                topology: view.topology, isWarmingUp: view.secondsLeft != nil
+            )
+            .survey(bucket, names: request.volume, view.scheduler, view.conditions)
+        }
+    }
+
+    private func exclusively(_ bucket: BucketName, _ body: () async throws -> Void) async throws {
+        guard core.shared.withLock({ $0.busyBuckets.insert(bucket).inserted }) else {
+            throw BucketError(.unavailable, "bucket \(bucket) is being created or deleted")
+        }
+        defer { core.shared.withLock { _ = $0.busyBuckets.remove(bucket) } }
+        try await body()
+    }
+
+    private func dataLayout(of bucket: BucketName) -> RequestedLayout {
+        RequestedLayout(bucket: bucket, defaultReplication: core.configuration.defaultReplication)
+    }
+
+    private func create(_ bucket: BucketName) async throws -> LeaderReply {
+        guard try read({ try $0.needsCreation(bucket) }) else {
+            return try read { try $0.find(bucket) }
+        }
+        try await exclusively(bucket) {
+            let data = core.layout(for: dataLayout(of: bucket))
+            let plans = try read { $0.layouts(ofNames: bucket, beside: data) }.map {
+                GrowthPlan(layout: $0, volumes: 1)
+            }
+            // The last plan is that of the data, whose failure explains the most.
+            let plan =
+                plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
+            if let failure = await core.volumeCreator.grow(plan, progress: {}).failure {
+                throw BucketError(.unavailable, failure)
+            }
+            core.logger.info("bucket created", metadata: ["bucket": "\(bucket)"])
+        }
+        return try read { try $0.find(bucket) }
+    }
+
+    /// Deletes the names last, because their seal lets any gateway finish an interrupted deletion.
+    private func delete(_ bucket: BucketName, names: VolumeID) async throws {
+        guard try read({ try $0.find(bucket, expected: names) }).volume == names else {
+            throw BucketError(.failed, "the deletion of a bucket must name its volume")
+        }
+        // An assign that was under way may have begun one more volume.
+        while try read({ !$0.topology.catalog.buckets[bucket].data.isEmpty })
+            || core.growth.isGrowing(bucket.dataCollection)
+        {
+            _ = try await core.deleteVolumes(of: bucket.dataCollection)
+        }
+        _ = try await core.deleteVolumes(of: bucket.namesCollection)
+    }
+
+    private func assign(_ request: LeaderRequest, in bucket: BucketName) async throws -> LeaderReply
+    {
+        _ = try read { try $0.find(bucket, expected: request.volume) }
+        var assign = AssignRequest(count: max(1, request.count), layout: dataLayout(of: bucket))
+        assign.fileBytes = request.bytes
+        assign.listsReplicas = true
+        do {
+            let assigned = try await core.assign(assign)
+            var reply = LeaderReply(
+                volume: assigned.fid.volume,
+                servers: ([assigned.target] + assigned.others).map(\.url))
+            reply.key = assigned.fid.key
+            reply.cookie = assigned.fid.cookie
+            return reply
+        } catch {
+            switch error {
+            case .noFreeSlots(_, let reason):
+                throw BucketError(.full, "no volume can be added: \(reason)")
+            case .overQuota: throw BucketError(.overQuota, "\(error)")
+            case .notPrimary: throw BucketError(.standby, "\(error)")
+            default: throw error
+            }
+        }
+    }
+}
+
+extension MasterShared {
+    /// Returns why a request gets no ids in its collection, which is a bucket's or is none.
+    func bucketRefusal(of layout: RequestedLayout) -> String? {
+        let collection = layout.key.collection
+        let owner = topology.catalog.buckets.owner(of: collection)
+        guard layout.isForBucket else {
+            return owner.map { "collection \(collection) takes no files: \($0.refusal)" }
+        }
+        return owner.map(busyBuckets.contains) == false
+            ? nil : "the bucket is being created or deleted"
+    }
+}

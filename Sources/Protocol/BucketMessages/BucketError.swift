@@ -1,0 +1,32 @@
+/// Why a request for a bucket has failed; only ``Kind/unknown`` may have changed a name.
+package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringConvertible {
+    /// The raw values are sent between processes, so they must not change.
+    package enum Kind: String, Sendable, Codable {
+        /// Another server, or a later attempt, may succeed.
+        case unavailable
+        /// The request may have taken effect, or may still do so.
+        case unknown
+        /// Stored data is damaged or missing, or the processes do not fit together.
+        case failed
+        /// The disks take no more writes.
+        case full
+        case overQuota
+        /// The cluster takes no changes from clients, because it is the standby of a mirror.
+        case standby
+        /// The record is not the one that the change expected.
+        case conflict
+        /// The bucket takes no changes, because its deletion has begun.
+        case sealed
+        case noBucket, bucketNotEmpty, nameTaken, tooManyBuckets, oldServer
+        case noObject, tooSlow, tooLarge
+        case noUpload, invalidPart, smallPart
+    }
+
+    package let kind: Kind
+    package let description: String
+
+    package init(_ kind: Kind, _ description: String) {
+        self.kind = kind
+        self.description = description
+    }
+}

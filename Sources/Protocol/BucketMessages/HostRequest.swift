@@ -1,0 +1,173 @@
+package import Bytes
+package import Model
+
+/// A gateway's request to a volume server, which serves it from its own replica or not at all.
+package struct HostRequest: Sendable {
+    package enum Operation: Sendable {
+        case read(NeedleKey)
+        /// Replaces the record that has the tag `expected`; `nil` stands for no record.
+        case change(NeedleKey, expected: UInt64?, new: NameRecord?)
+        /// Reads the first records of a range, and says in which epoch.
+        case scan(ClosedRange<NeedleKey>)
+        case list(ListQuery)
+        case writeFile(NeedleKey, cookie: UInt32, ByteBuffer)
+        /// Reads a part of a file, even if it was deleted, so that running downloads finish.
+        case readFile(NeedleKey, cookie: UInt32, offset: UInt32, count: UInt32)
+        /// Deletes files, whatever their cookies if `cookie` is `nil`.
+        case deleteFiles([NeedleKey], cookie: UInt32?)
+        /// Lists the keys of the first live files from a key on.
+        case listFiles(from: NeedleKey)
+        /// Returns those of the keys that have no live file.
+        case findMissing([NeedleKey])
+
+        /// Whether a second delivery is harmless; a second change would be taken for refused.
+        package var isRepeatable: Bool {
+            guard case .change(_, let expected, let new) = self else { return true }
+            return expected == new?.tag
+        }
+
+        package var isForNames: Bool {
+            switch self {
+            case .read, .change, .scan, .list: true
+            case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing: false
+            }
+        }
+    }
+
+    /// The route on masters and volume servers.
+    package static let path = "/bucket"
+    /// The response header with the ``BucketError/Kind`` of a failure, whose body is its text.
+    package static let errorHeader: StaticString = "x-weed-bucket-error"
+    /// The file id that a gateway's token names; volume 0 never exists.
+    package static let tokenSubject = "0,0200000000"
+    /// The size limit of a request or reply.
+    package static let byteLimit: UInt64 = 8 << 20
+
+    package let bucket: BucketName
+    package let volume: VolumeID
+    package var operation: Operation
+
+    package init(_ operation: Operation, in volume: VolumeID, of bucket: BucketName) {
+        self.operation = operation
+        self.volume = volume
+        self.bucket = bucket
+    }
+
+    /// The bytes that follow the encoded request, which are sent without a copy.
+    package var payload: ByteBuffer {
+        if case .writeFile(_, _, let bytes) = operation { bytes } else { ByteBuffer() }
+    }
+}
+
+extension HostRequest: FieldCodable {
+    package func encode(to buffer: inout ByteBuffer) {
+        func begin(_ number: UInt8, _ first: some FieldCodable) {
+            buffer.writeInteger(number)
+            buffer.put(first)
+        }
+        buffer.put(bucket.description)
+        buffer.writeInteger(volume)
+        switch operation {
+        case .read(let key): begin(1, key)
+        case .change(let key, let expected, let new):
+            begin(2, key)
+            buffer.put(expected)
+            buffer.put(new)
+        case .scan(let keys):
+            begin(3, keys.lowerBound)
+            buffer.put(keys.upperBound)
+        case .list(let query): begin(4, query)
+        case .writeFile(let key, let cookie, _):
+            begin(5, key)
+            buffer.writeInteger(cookie)
+        case .readFile(let key, let cookie, let offset, let count):
+            begin(6, key)
+            for value in [cookie, offset, count] { buffer.writeInteger(value) }
+        case .deleteFiles(let keys, let cookie):
+            begin(7, keys)
+            buffer.put(cookie.map { UInt64($0) })
+        case .listFiles(let key): begin(8, key)
+        case .findMissing(let keys): begin(9, keys)
+        }
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        guard let bucket = BucketName(try buffer.take()) else { throw .malformed }
+        self.bucket = bucket
+        volume = try buffer.integer()
+        switch try buffer.integer() as UInt8 {
+        case 1: operation = try .read(buffer.take())
+        case 2: operation = try .change(buffer.take(), expected: buffer.take(), new: buffer.take())
+        case 3:
+            let first: NeedleKey = try buffer.take()
+            operation = try .scan(first...max(first, buffer.take()))
+        case 4: operation = try .list(buffer.take())
+        case 5:
+            operation = try .writeFile(
+                buffer.take(), cookie: buffer.integer(), exchange(&buffer, with: ByteBuffer()))
+        case 6:
+            operation = try .readFile(
+                buffer.take(), cookie: buffer.integer(), offset: buffer.integer(),
+                count: buffer.integer())
+        case 7:
+            operation = try .deleteFiles(
+                buffer.take(), cookie: UInt64?(from: &buffer).map { UInt32(truncatingIfNeeded: $0) }
+            )
+        case 8: operation = try .listFiles(from: buffer.take())
+        case 9: operation = try .findMissing(buffer.take())
+        default: throw .malformed
+        }
+    }
+}
+
+/// The response to a ``HostRequest``, in which only the fields of its operation are filled.
+package struct HostReply: Sendable, FieldCodable {
+    /// The keys of files, or of the ``records`` of a scan.
+    package var keys: [NeedleKey] = []
+    package var records: [NameRecord] = []
+    /// The key at which to continue, or `nil` at the end.
+    package var next: NeedleKey?
+    /// The epoch in which the replica took changes throughout a scan, if it did.
+    package var epoch: UInt64?
+    /// The other members in that epoch.
+    package var peers: [String] = []
+    package var names: [ListedName] = []
+    package var isTruncated = false
+    package var bytes = ByteBuffer()
+
+    package init() {}
+
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.put(keys)
+        buffer.put(records)
+        buffer.put(next)
+        buffer.put(epoch)
+        buffer.put(peers)
+        buffer.put(names)
+        buffer.put(flag: isTruncated)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        keys = try buffer.take()
+        records = try buffer.take()
+        next = try buffer.take()
+        epoch = try buffer.take()
+        peers = try buffer.take()
+        names = try buffer.take()
+        isTruncated = try buffer.flag()
+    }
+
+    /// Returns the body of the response; a file's bytes are sent as they are, which saves a copy.
+    package func body(for request: HostRequest) -> ByteBuffer {
+        if case .readFile = request.operation { bytes } else { encoded }
+    }
+
+    package init(body: ByteBuffer, for request: HostRequest) throws(BucketError) {
+        if case .readFile = request.operation {
+            self.init()
+            bytes = body
+        } else {
+            try self.init(decoding: body)
+        }
+    }
+}

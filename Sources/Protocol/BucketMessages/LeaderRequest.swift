@@ -1,0 +1,66 @@
+package import Model
+
+/// A gateway's request to the masters' leader, which is always safe to repeat.
+package struct LeaderRequest: Sendable {
+    package enum Action: String, Sendable {
+        /// Lists the buckets.
+        case list
+        /// Returns a bucket's names volume with its servers.
+        case find
+        /// Like `find`, but first creates the names volume if there is none.
+        case create
+        /// Deletes the volumes of a bucket that is sealed and empty.
+        case delete
+        /// Returns the first of `count` ids for files of about `bytes` each, with their servers.
+        case assign
+        /// Returns the servers of the data volume `volume`.
+        case locate
+        /// Lists a bucket's data volumes, unless its state rules out a sweep.
+        case survey
+    }
+
+    package let action: Action
+    package let bucket: BucketName?
+    /// Except for `locate`, the names volume, which tells the bucket from a later one of its name.
+    package let volume: VolumeID
+    package var count: UInt64 = 0
+    package var bytes: UInt64 = 0
+
+    package init(_ action: Action, _ bucket: BucketName? = nil, volume: VolumeID = 0) {
+        self.action = action
+        self.bucket = bucket
+        self.volume = volume
+    }
+
+    /// Reads the parameters of a ``target``.
+    package init?(parameters: (String) -> String) {
+        guard let action = Action(rawValue: parameters("action")) else { return nil }
+        self.init(
+            action, BucketName(parameters("bucket")), volume: VolumeID(parameters("volume")) ?? 0)
+        count = UInt64(UInt16(parameters("count")) ?? 1)
+        bytes = UInt64(UInt32(parameters("bytes")) ?? 0)
+    }
+
+    /// The path and query of the request.
+    package var target: String {
+        "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
+            + "&volume=\(volume)&count=\(count)&bytes=\(bytes)"
+    }
+}
+
+/// The response to a ``LeaderRequest``, in which only the fields of its action are filled.
+package struct LeaderReply: Sendable, Codable {
+    package var failure: BucketError?
+    package var volume: VolumeID
+    /// The servers of the volume, in the same order for all gateways.
+    package var servers: [String]
+    package var key: NeedleKey = 0
+    package var cookie: UInt32 = 0
+    package var buckets: [String] = []
+    package var dataVolumes: [VolumeID] = []
+
+    package init(volume: VolumeID = 0, servers: [String] = []) {
+        self.volume = volume
+        self.servers = servers.sorted()
+    }
+}

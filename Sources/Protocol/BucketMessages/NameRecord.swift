@@ -1,0 +1,182 @@
+package import Bytes
+package import Model
+
+/// A file in a names volume, which describes an object, an upload, a part or the bucket itself.
+package struct NameRecord: Sendable, Equatable {
+    /// The raw values are stored, so they must not change.
+    package enum Kind: UInt8, Sendable {
+        case object, openUpload
+        /// A completion has taken the upload, which can then never be aborted.
+        case closedUpload
+        case part, descriptor, seal, runningSweep, finishedSweep
+    }
+
+    /// The most extents in a record, which keeps it below 3 MiB.
+    package static let extentLimit = 1 << 17
+    private static let format: UInt8 = 1
+
+    /// A random number that tells this version from every other of its key.
+    package var tag: UInt64
+    package var kind: Kind
+    /// The time of the change, in Unix milliseconds.
+    package var modified: UInt64
+    /// The object's name in UTF-8, which `String` would compare in a normalized form.
+    package var name: [UInt8] = []
+    /// The upload to which the record belongs, or which has made the object.
+    package var upload: UploadID?
+    package var etag = ETag(md5: [])
+    package var headers: [ObjectHeader] = []
+    package var extents: [Extent] = []
+    /// The extents of a part's earlier versions, which a completion may have read.
+    package var replaced: [Extent] = []
+
+    package init(_ kind: Kind, tag: UInt64, modified: UInt64) {
+        self.kind = kind
+        self.tag = tag
+        self.modified = modified
+    }
+
+    package var size: UInt64 { extents.reduce(0) { $0 + UInt64($1.size) } }
+    package var allExtents: [Extent] { extents + replaced }
+}
+
+extension NameRecord: FieldCodable {
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.writeInteger(Self.format)
+        buffer.writeInteger(kind.rawValue)
+        buffer.put(tag)
+        buffer.put(modified)
+        buffer.put(bytes: name)
+        buffer.put(upload)
+        buffer.put(etag)
+        buffer.put(headers)
+        buffer.put(extents)
+        buffer.put(replaced)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        guard try buffer.integer() == Self.format, let kind = Kind(rawValue: try buffer.integer())
+        else { throw .malformed }
+        try self.init(kind, tag: buffer.take(), modified: buffer.take())
+        name = try buffer.bytes()
+        upload = try buffer.take()
+        etag = try buffer.take()
+        headers = try buffer.take()
+        extents = try buffer.take()
+        replaced = try buffer.take()
+    }
+}
+
+/// A range of an object's bytes, in files (*chunks*) with consecutive keys and one cookie.
+package struct Extent: Sendable, Hashable, FieldCodable {
+    package let first: FileID
+    package var size: UInt32 = 0
+    /// The base-2 logarithm of the size of every chunk but the last.
+    private let chunkBits: UInt8
+    /// The position, from 1, of the extent's part in its object.
+    package var part: UInt16 = 1
+
+    package init(first: FileID, chunkBits: UInt8) {
+        self.first = first
+        self.chunkBits = chunkBits
+    }
+
+    package var chunkSize: UInt64 { 1 << UInt64(chunkBits) }
+
+    package var keys: Range<NeedleKey> {
+        first.key..<first.key + (UInt64(size) + chunkSize - 1) / chunkSize
+    }
+
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.writeInteger(first.volume)
+        buffer.writeInteger(first.key)
+        buffer.writeInteger(first.cookie)
+        buffer.writeInteger(size)
+        buffer.writeInteger(chunkBits)
+        buffer.writeInteger(part)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        first = try FileID(
+            volume: buffer.integer(), key: buffer.integer(), cookie: buffer.integer())
+        size = try buffer.integer()
+        chunkBits = try buffer.integer()
+        part = try buffer.integer()
+        guard chunkBits < 32, first.key < 1 << 63 else { throw .malformed }
+    }
+}
+
+/// A header that is stored with an object, under its lowercase name.
+package struct ObjectHeader: Sendable, Equatable, FieldCodable {
+    package let name: String
+    package let value: String
+
+    package init(_ name: String, _ value: String) {
+        self.name = name
+        self.value = value
+    }
+
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.put(name)
+        buffer.put(value)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        try self.init(buffer.take(), buffer.take())
+    }
+}
+
+/// S3's entity tag: the MD5 digest of the content, or that of its parts' digests with their number.
+package struct ETag: Sendable, Equatable, FieldCodable, CustomStringConvertible {
+    package let md5: [UInt8]
+    /// The number of parts, or 0 if the content was not uploaded in parts.
+    package let parts: UInt16
+
+    package init(md5: [UInt8], parts: UInt16 = 0) {
+        self.md5 = md5
+        self.parts = parts
+    }
+
+    /// The tag without quotes.
+    package var description: String { parts == 0 ? md5.hex : "\(md5.hex)-\(parts)" }
+
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.put(bytes: md5)
+        buffer.writeInteger(parts)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        try self.init(md5: buffer.bytes(), parts: buffer.integer())
+    }
+}
+
+/// The id of a multipart upload, whose text sorts by the time at which it began.
+package struct UploadID: Sendable, Equatable, FieldCodable, CustomStringConvertible {
+    package static let textLength = 32
+
+    private let time: UInt64
+    let random: UInt64
+
+    package init(time: UInt64, random: UInt64) {
+        self.time = time
+        self.random = random
+    }
+
+    package init?(_ text: String) {
+        guard text.utf8.count == Self.textLength, let time = UInt64(text.prefix(16), radix: 16),
+            let random = UInt64(text.suffix(16), radix: 16)
+        else { return nil }
+        self.init(time: time, random: random)
+    }
+
+    package var description: String { Array(encoded.readableBytesView).hex }
+
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.put(time)
+        buffer.put(random)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        try self.init(time: buffer.take(), random: buffer.take())
+    }
+}

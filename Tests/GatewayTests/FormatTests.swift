@@ -1,0 +1,58 @@
+import BucketMessages
+import Bytes
+import Model
+import Testing
+
+@testable import Gateway
+
+@Suite struct FormatTests {
+    @Test(arguments: [
+        "ab", "Abc", "a_b", "-ab", "ab-", "a..b", "a.-b", "a-.b", "10.0.0.1", "äbc",
+        String(repeating: "a", count: 64),
+    ])
+    func aBadBucketNameIsRefused(name: String) { #expect(BucketName(name) == nil) }
+
+    @Test func onlyTheCollectionWithTheHashHoldsNames() throws {
+        let bucket = try #require(BucketName("a--b.c"))
+        #expect(BucketName(namesCollection: bucket.namesCollection) == bucket)
+        for other in [
+            "s3names_a--b.c", "s3names_a--b.c_80000000", bucket.namesCollection + "0",
+            bucket.dataCollection,
+        ] {
+            #expect(!BucketName.holdsNames(other))
+        }
+    }
+
+    @Test func aRecordThatIsCutShortIsRefused() throws {
+        var record = NameRecord(.part, tag: 1, modified: 2)
+        record.name = [3]
+        record.upload = UploadID(time: 4, random: 5)
+        record.headers = [ObjectHeader("a", "b")]
+        record.replaced = [Extent(first: FileID(volume: 6, key: 7, cookie: 8), chunkBits: 9)]
+        let bytes = record.encoded
+        #expect(try NameRecord(decoding: bytes) == record)
+        for length in 0..<bytes.readableBytes {
+            #expect(throws: BucketError.self) {
+                try NameRecord(decoding: ByteBuffer(bytes: bytes.readableBytesView.prefix(length)))
+            }
+        }
+    }
+
+    @Test(arguments: ["read", "Read:", "Read:a*b", "Read:pics/folder/", "Read:/a"])
+    func anActionThatCouldBeMisreadIsRefused(action: String) {
+        #expect(Identity.Grant(action) == nil)
+    }
+
+    @Test(arguments: [
+        #"{"name": "a", "credentials": [{"accessKey": "k", "secretKey": hidden}]}"#,
+        #"{"name": "a", "credentials": [{"accessKey": "", "secretKey": "hidden"}]}"#,
+        #"{"name": "a", "credentials": [{"secretKey": "hidden"}]}"#,
+        #"{"name": "a", "policyNames": ["deny"]}"#, "",
+    ])
+    func aBadKeyFileIsRefusedWithoutQuotingASecret(identity: String) {
+        let error = #expect(throws: KeyRing.Invalid.self) {
+            try KeyRing(json: #"{"identities": [\#(identity)]}"#)
+        }
+        #expect(error?.description.contains("hidden") == false)
+    }
+}
