@@ -16,7 +16,7 @@ import Testing
     }
 
     enum Kind {
-        case usual, uneven, withRules, mirrored, tiered, unattended
+        case usual, uneven, withRules, mirrored, tiered, unattended, buckets
 
         /// Returns the world at the end of the run.
         func run(seed: UInt64, plant: Plant?) -> World {
@@ -25,6 +25,7 @@ import Testing
             case .usual: isEncoding = plant == nil && hasErasure(seed)
             case .uneven, .tiered, .unattended: isEncoding = true
             case .withRules: isEncoding = seed % 3 == 0
+            case .buckets: return BucketRun(seed: seed).run()
             case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
             }
             let world = World(seed: seed, plant: plant, hasErasure: isEncoding)
@@ -36,7 +37,7 @@ import Testing
             switch self {
             case .uneven: UnevenCluster(world).run()
             case .unattended: UnattendedCluster(world).run()
-            case .usual, .withRules, .mirrored, .tiered: try? world.run()
+            case .usual, .withRules, .mirrored, .tiered, .buckets: try? world.run()
             }
             return world
         }

@@ -100,15 +100,17 @@ final class Machine: @unchecked Sendable {
     func paths(_ id: VolumeID) -> VolumePaths {
         VolumePaths(
             directory: directory(of: id).path, indexDirectory: indexes,
-            name: VolumeName(collection: "", id: id))
+            name: world.name(of: id))
     }
 
-    func has(_ id: VolumeID) -> Bool { disk.exists("\(directory(of: id).path)/\(id).dat") }
+    func has(_ id: VolumeID) -> Bool {
+        disk.exists("\(directory(of: id).path)/\(world.name(of: id)).dat")
+    }
 
     /// Where a volume is, or is being made.
     func directory(of id: VolumeID) -> Directory {
         guard directories.count > 1 else { return directories[0] }
-        return directories.first { disk.exists("\($0.path)/\(id).dat") }
+        return directories.first { disk.exists("\($0.path)/\(world.name(of: id)).dat") }
             ?? directories[slots[id] ?? 0]
     }
 
@@ -321,7 +323,7 @@ final class Machine: @unchecked Sendable {
         guard let slot = directories.firstIndex(where: { $0.path != old }) else { return }
         slots[id] = slot
         editNames { [new = directories[slot].path] names in
-            for name in Array(names.keys) where name.hasPrefix("\(old)/\(id).") {
+            for name in Array(names.keys) where name.hasPrefix("\(old)/\(world.name(of: id)).") {
                 names[new + name.dropFirst(old.count)] = names.removeValue(forKey: name)
             }
         }
@@ -343,7 +345,7 @@ final class Machine: @unchecked Sendable {
         try? paths(id).removeFiles(disk)
         let old = source.directory(of: id).path
         let files = source.disk.state.withLock { $0.names }.filter {
-            $0.key.hasPrefix("\(old)/\(id).") && !$0.key.contains(".displaced-")
+            $0.key.hasPrefix("\(old)/\(world.name(of: id)).") && !$0.key.contains(".displaced-")
         }
         editNames { [new = directory(of: id).path] names in
             for (name, inode) in files {

@@ -121,7 +121,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
                 if name.hasSuffix(VolumePaths.incomingSuffix) {
                     try? machine.disk.remove("\(directory.path)/\(name)")
                 }
-                guard name.hasSuffix(".dat"), let id = VolumeID(name.dropLast(4)) else { continue }
+                guard name.hasSuffix(".dat"),
+                    let id = VolumeName(baseName: String(name.dropLast(4)))?.id
+                else { continue }
                 absences[id] = .opening
                 let delay = world.pick(0...(world.chance(10) ? 2000 : 20)) * millisecond
                 after(delay) { self.open(id) }
@@ -197,6 +199,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     }
 
     func closeIndexes() {
+        world.buckets?.noteEnd(of: self)
         for volume in volumes.values {
             volume.compactor.prepared.withLock { $0?.target.index.close() }
             volume.release()

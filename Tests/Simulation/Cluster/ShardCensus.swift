@@ -98,7 +98,7 @@ extension Encoding {
 
 extension Machine {
     fileprivate func shardFiles(of volume: VolumeID) -> [(String, ShardID, Inode)] {
-        let prefixes = directories.map { "\($0.path)/\(volume)." }
+        let prefixes = directories.map { "\($0.path)/\(world.name(of: volume))." }
         return disk.state.withLock { $0.names }.compactMap { path, inode in
             guard path.utf8.count > 25, prefixes.contains(where: path.hasPrefix),
                 let name = ShardName(fileName: String(path.dropFirst("/disk0/".count)))

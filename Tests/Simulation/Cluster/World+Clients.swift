@@ -55,15 +55,30 @@ struct ClientChange: Change {
         _ peer: String, _ stamp: ChangeStamp, isProbe: Bool,
         _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void
     ) {
-        let world = server.world
+        server.askMember(peer, of: operation.volume, completion) { [operation] member, reply in
+            member.receive(
+                operation, member.world.planted(stamp, of: operation, at: member), isProbe: isProbe,
+                reply)
+        }
+    }
+}
+
+extension Server {
+    /// Sends a change or a probe to another member, which `receive` then handles.
+    func askMember(
+        _ peer: String, of id: VolumeID,
+        _ completion: @escaping @Sendable (ChangeOutcome<Void>) -> Void,
+        receive: @escaping World.Handler<ChangeOutcome<Void>>
+    ) {
+        let world = world
         let hasResponded = Box(false)
-        let respond: Completion<ChangeOutcome<Void>> = { [server] result in
+        let respond: Completion<ChangeOutcome<Void>> = { [self] result in
             guard !hasResponded.value else { return }
             hasResponded.value = true
             let reply = world.planted((try? result.get()) ?? .failure(.indeterminate("no answer")))
-            server.after(.zero) { completion(reply) }
+            after(.zero) { completion(reply) }
         }
-        guard server.isAlive else { return respond(.success(.failure(.indeterminate("killed")))) }
+        guard isAlive else { return respond(.success(.failure(.indeterminate("killed")))) }
         let timer = Box(
             world.timeline.after(3 * second) {
                 respond(.success(.failure(.indeterminate("timeout"))))
@@ -71,29 +86,25 @@ struct ClientChange: Change {
         // A duplicate carries the same token, even if its sender has the right key by then.
         let isRefused = Box(false)
         world.request(
-            from: server.machine.number, to: world.machine(at: peer),
+            from: machine.number, to: world.machine(at: peer),
             {
-                [operation, sender = server.machine]
+                [sender = machine]
                 (member, reply: @escaping Completion<ChangeOutcome<Void>>) in
                 if isRefused.value { return reply(.success(.failure(.refused("wrong jwt")))) }
                 guard sender.hasWrongKey == member.machine.hasWrongKey else {
                     isRefused.value = true
-                    let history = world.oracle.volumes[operation.volume]
+                    let history = world.oracle.volumes[id]
                     if history?.refusedSince == nil { history?.refusedSince = world.now }
                     return reply(.success(.failure(.refused("wrong jwt"))))
                 }
-                member.receive(
-                    operation, world.planted(stamp, of: operation, at: member), isProbe: isProbe,
-                    reply)
+                receive(member, reply)
             }
         ) { result in
             timer.value.action = nil
             respond(result)
         }
     }
-}
 
-extension Server {
     /// Makes a change in one replica, when the disk gets to it.
     func apply(
         _ operation: Operation, to volume: Volume, condition: NeedleCondition? = nil,
@@ -205,6 +216,7 @@ extension World {
 
     /// A few requests at about the same time, often for one key.
     func sendRequests(to id: VolumeID) {
+        if let buckets { return buckets.sendRequests() }
         if let takeover = takeovers[id], chance(25), let machine = pick(from: machines) {
             takeover.delete(pick(0...2), on: machine)
         }

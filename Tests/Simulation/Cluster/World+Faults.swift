@@ -303,6 +303,7 @@ extension World {
 
     /// Changes a byte of a key's newest record: in its data, or anywhere.
     func damage(_ id: VolumeID, on server: Server, isAnywhere: Bool) -> Bool {
+        if let buckets { return buckets.checker.damage(id, on: server) }
         guard let volume = server.volumes[id], let contents = server.contents(id),
             let key = pick(
                 from: contents.indices.filter {

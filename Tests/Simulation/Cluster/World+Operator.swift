@@ -23,6 +23,14 @@ extension World {
     func createVolume(limit: Int = 5, ttl: TimeToLive? = nil) -> Bool {
         guard let leader, oracle.ids.count < limit else { return false }
         let replication = anyPlacement
+        guard let chosen = chooseServers(for: replication, among: leader) else { return false }
+        let usual: TimeToLive = plant == nil && chance(12) ? TimeToLive(minutes: 1) : .none
+        return createVolume(replication, ttl: ttl ?? usual, on: chosen)
+    }
+
+    func chooseServers(for replication: ReplicaPlacement, among leader: Leader)
+        -> [ConnectedServer]?
+    {
         let diskType = rules == nil ? "" : "ssd"
         var pool = leader.map.connectedServers.filter {
             !leader.map.isDrained($0) && $0.diskTypes.contains(diskType)
@@ -40,9 +48,7 @@ extension World {
                 chosen.append(server)
             }
         }
-        guard chosen.count == replication.copies else { return false }
-        let usual: TimeToLive = plant == nil && chance(12) ? TimeToLive(minutes: 1) : .none
-        return createVolume(replication, ttl: ttl ?? usual, on: chosen)
+        return chosen.count == replication.copies ? chosen : nil
     }
 
     func createVolume(
@@ -65,6 +71,7 @@ extension World {
             _ = try Executor(leader).submit(request, for: id)
             tell("the operator asks for \("\(request)".prefix(60)) of volume \(id)")
             coverage.count("requests")
+            buckets?.checker.note(request, for: id)
             return true
         } catch {
             tell("\("\(request)".prefix(60)) of volume \(id) is refused: \(error)")

@@ -69,7 +69,7 @@ extension World {
         coverage.count("seconds to settle", (now - began) / second)
         for id in oracle.ids { readBases(of: id) }
         try rules?.finish()
-        try writeOnceMore()
+        if buckets == nil { try writeOnceMore() }
     }
 
     /// Every member of a settled volume reads the files in its base.
@@ -145,7 +145,7 @@ extension World {
             if contents.contains(where: { $0 != contents[0] }) { return "key \(key) differs" }
         }
         let isDamaged =
-            all.contains { $0.contains(.damaged) }
+            all.contains { $0.contains(.damaged) } || buckets?.checker.hasLostFile(in: id) == true
             || (history.hasGarbledKey && holders.contains { hasGarbledRecord(id, on: $0) })
         guard let set = ReplicaSet(id, in: leader.map),
             isHealthy(set, leader) != isDamaged || history.ttl > 0

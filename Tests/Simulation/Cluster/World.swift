@@ -38,6 +38,8 @@ final class World: @unchecked Sendable {
     private(set) lazy var shards = ShardChecker(self)
     /// `nil` in a run without an object store.
     var tier: TierOperator?
+    /// `nil` in a run without S3 gateways.
+    var buckets: BucketSite?
     /// Changes rules and checks what follows from them; `nil` in a run without disk types.
     var rules: RuleOperator?
     /// The site that this world is in a ``MirrorWorld``, whose ledger replaces the oracle.
@@ -106,6 +108,10 @@ final class World: @unchecked Sendable {
     func nextNumber() -> Int {
         lastNumber += 1
         return lastNumber
+    }
+
+    func name(of id: VolumeID) -> VolumeName {
+        VolumeName(collection: buckets?.collections[id] ?? "", id: id)
     }
 
     func machine(at url: String) -> Machine { machines[Int(url.utf8.dropFirst().first ?? 48) - 48] }
@@ -329,6 +335,7 @@ final class World: @unchecked Sendable {
         register = state
         earlierRegister = state
         oracle.isCatalogRestored = true
+        for id in oracle.ids { buckets?.checker.excuse(id, by: .lostMasters) }
         losses.noteRestoredCatalog()
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: delay)
@@ -340,6 +347,9 @@ final class World: @unchecked Sendable {
         for leader in leaders { leader.end() }
         register = log ?? (chance(25) ? MasterState() : chance(50) ? earlierRegister : register)
         let recovered = register.catalog
+        for id in oracle.ids where recovered[id].map(folded) != oracle.volumes[id]?.row {
+            buckets?.checker.excuse(id, by: .lostMasters)
+        }
         if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
         plantRecovery(from: recovered)
         for id in oracle.ids { noteCommit(of: id) }

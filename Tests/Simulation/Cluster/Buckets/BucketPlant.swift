@@ -1,0 +1,112 @@
+import BucketMessages
+import Model
+
+/// A bug that is planted in what a gateway sends and hears, to show that a check catches it.
+enum BucketPlant: CaseIterable, Sendable {
+    /// A repeated create passes on absence again.
+    case repeatedCreate
+    /// A repeated change that fails counts as refused.
+    case unknownAsRefused
+    /// A repeated delete that finds nothing counts as acknowledged.
+    case unknownAsDeleted
+    /// A completion does not close its upload.
+    case unclosedUpload
+    /// A repeated part forgets the files that it replaces.
+    case forgottenPart
+    /// An abort also takes a closed upload.
+    case abortWhenClosed
+    /// A scan reads only one member.
+    case oneMember
+    /// A sweep reads objects before parts.
+    case objectsFirst
+    case noWait
+    /// A sweep removes an upload that was closed while it waited.
+    case closedMeanwhile
+    /// A gateway freezes between its look at the clock and its request, which is a stated limit.
+    case frozenGateway
+    case noDeletion
+    /// A sweep's wait outlasts a part, but not a completion that has read it.
+    case shortWait
+    /// A delete that finds nothing does not have the members confirm that.
+    case unconfirmed
+    /// A bucket is deleted without a seal.
+    case noSeal
+
+    /// The invariant of buckets that must notice the bug.
+    var invariant: Int {
+        switch self {
+        case .unconfirmed: 1
+        case .unknownAsDeleted, .noSeal: 2
+        case .noDeletion: 6
+        default: 5
+        }
+    }
+}
+
+/// Plants a bug in one request.
+final class BucketPlanter {
+    private let plant: BucketPlant
+    private var hasWaited = false
+    private var seal: NameRecord?
+
+    init(_ plant: BucketPlant) { self.plant = plant }
+
+    func sleep(_ duration: Duration) -> Duration {
+        guard duration > .seconds(10) else { return duration }
+        hasWaited = true
+        return plant == .noWait ? .zero : plant == .shortWait ? duration * 0.4 : duration
+    }
+
+    func send(
+        _ request: HostRequest, _ deliver: (HostRequest) async throws(BucketError) -> HostReply
+    )
+        async throws(BucketError) -> HostReply
+    {
+        var request = request
+        var reply = HostReply()
+        switch (plant, request.operation) {
+        case (.unclosedUpload, .change(_, _, let new)) where new?.kind == .closedUpload:
+            return reply
+        case (.noDeletion, .deleteFiles), (.unconfirmed, .change(_, nil, nil)): return reply
+        case (.noSeal, .change(RecordKey.seal, _, let new)):
+            seal = new
+            return reply
+        case (.noSeal, .read(RecordKey.seal)):
+            reply.records = seal.map { [$0] } ?? []
+            return reply
+        case (.forgottenPart, .change(let key, let expected, var new)):
+            new?.replaced = []
+            request.operation = .change(key, expected: expected, new: new)
+        case (.objectsFirst, .scan(RecordKey.uploadsAndObjects)):
+            request.operation = .scan(RecordKey.objects)
+            reply = try await deliver(request)
+            request.operation = .scan(RecordKey.uploads)
+            let parts = try await deliver(request)
+            reply.keys += parts.keys
+            reply.records += parts.records
+            return reply
+        default: break
+        }
+        do {
+            return alter(try await deliver(request))
+        } catch {
+            if error.kind == .unknown, plant == .unknownAsDeleted { return reply }
+            throw error.kind == .unknown && plant == .unknownAsRefused
+                ? BucketError(.conflict, "") : error
+        }
+    }
+
+    private func alter(_ reply: HostReply) -> HostReply {
+        var reply = reply
+        if plant == .oneMember { reply.peers = [] }
+        for (index, record) in reply.records.enumerated() {
+            if plant == .abortWhenClosed, record.kind == .closedUpload {
+                reply.records[index].kind = .openUpload
+            }
+            if plant == .closedMeanwhile, !hasWaited, record.kind == .openUpload {
+                reply.records[index].kind = .closedUpload
+            }
+        }
+        return reply
+    }
+}

@@ -1,0 +1,228 @@
+import Allocation
+import BucketMessages
+import Buckets
+import Model
+import Platform
+
+@testable import Cluster
+@testable import Needles
+
+/// One random run of three gateways, their clients and their sweeps, on a cluster with faults.
+final class BucketRun: @unchecked Sendable {
+    // Only the world's thread uses it.
+    static let buckets = ["lasting", "passing"].compactMap { BucketName($0) }
+    /// The last names share more than one key of the ordered index can hold.
+    private static let names =
+        (["a", "b/c"] + ["", "y"].map { String(repeating: "x", count: 479) + $0 }).map {
+            Array($0.utf8)
+        }
+    private static let sweepWait = Duration.seconds(30)
+    private static let faultTime = 45 * second
+
+    /// These are for ordinary files, or are refused for a bucket's.
+    private static let foreign: [Disturbance] = [
+        .create, .changeWithoutEpoch, .foreignDisk, .badSector,
+    ]
+    /// These end a bucket's guarantees, so most runs go without them.
+    private static let destructive: [Disturbance] = [
+        .recovery, .restoreWithCatalog, .restoreMembers, .delete, .forget, .accept, .forceRemove,
+        .remove, .forceDecode,
+        .merge, .clone, .handCopy, .discardShards, .shardDamage, .shardLoss, .tableDamage,
+    ]
+
+    private let world: World
+    private let site: BucketSite
+    private var gateways: [SimulatedGateway] = []
+    private var running = 0
+
+    init(seed: UInt64) {
+        world = World(seed: seed, hasErasure: seed % 10 == 9)
+        site = BucketSite(world, replication: 0)
+    }
+
+    func run() -> World {
+        try? world.inDirectory { () throws(Violation) in
+            try setUp()
+            try world.run(for: Self.faultTime)
+            world.isFaulty = false
+            try world.settle()
+            try world.run { running == 0 }
+            // New volumes need servers, and a sweep owes no file that a delayed request stores later.
+            world.drain([])
+            try world.run(for: 30 * second)
+            for bucket in Self.buckets { try check(bucket) }
+            try world.run(for: millisecond)
+        }
+        site.sendRequests = {}
+        return world
+    }
+
+    private func setUp() throws(Violation) {
+        let shapes: [(racks: [Int], replication: UInt8)] = [
+            ([1], 0), ([3], 0), ([2], 1), ([3], 1), ([4], 1), ([4], 2), ([3, 2], 10),
+        ]
+        let shape = shapes[world.pick(0...shapes.count - 1)]
+        site.replication = ReplicaPlacement(stored: shape.replication)
+        world.settings.repairDelay = .seconds(world.pick(2...20))
+        world.settings.vacuumInterval = world.chance(40) ? .seconds(12) : nil
+        world.settings.auditInterval = world.chance(35) ? .seconds(8) : nil
+        world.scrubsAmongFaults = world.chance(50)
+        world.addMachines(shape.racks, directories: world.chance(35) ? 2 : 1)
+        world.propose(.enableCatalog(authority: world.generator.next() | 1))
+        world.elect(after: 0)
+        gateways = SimulatedGateway.nodes.map {
+            SimulatedGateway(site, node: $0, sweepWait: Self.sweepWait)
+        }
+        for bucket in Self.buckets {
+            try world.outcome(
+                of: world.start { try await BucketLife(self.client(bucket).bucket).create() })
+        }
+        world.chooseDisturbances()
+        let omitted = Self.foreign + (world.seed % 5 == 0 ? [] : Self.destructive)
+        let hasOnlyCrashes = world.seed % 5 == 1 || (shape.replication == 0 && world.chance(70))
+        world.disturbances.removeAll {
+            omitted.contains($0) || (hasOnlyCrashes && !Disturbance.crashes.contains($0))
+        }
+        site.sendRequests = sendRequests
+        world.disturbRepeatedly()
+        world.sendRequestsRepeatedly()
+        disturbGatewaysRepeatedly()
+        if world.hasErasure { world.erasure.encodeRepeatedly() }
+    }
+
+    private func client(_ bucket: BucketName) -> GatewayClient {
+        GatewayClient(gateways[world.pick(0...2)], bucket)
+    }
+
+    private func disturbGatewaysRepeatedly() {
+        guard world.isFaulty else { return }
+        sendRequests()
+        // Requests take milliseconds, so a fault at a random moment would miss them.
+        world.timeline.after(world.pick(0...25_000)) { [self] in
+            let index = world.pick(0...2)
+            switch world.pick(1...10) {
+            case 1...3:
+                gateways[index].isAlive = false
+                gateways[index] = SimulatedGateway(
+                    site, node: gateways[index].node, sweepWait: Self.sweepWait)
+            case 4...5:
+                gateways[index].pausedUntil = world.now + min(world.faultDuration, 8 * second)
+            case 6: spoilOrderedIndexes()
+            default:
+                guard world.isFaulty, let fault = world.pick(from: world.disturbances),
+                    let id = world.pick(from: world.oracle.ids)
+                else { break }
+                world.disturb(fault, id, on: nil)
+            }
+        }
+        if world.now < 15 * second {
+            // The other gateways rarely live through a whole wait.
+            let sweeper = SimulatedGateway(site, node: world.pick(6...7), sweepWait: Self.sweepWait)
+            if world.chance(30) {
+                launch { try await GatewayClient(sweeper, Self.buckets[0]).sweep() }
+            }
+        }
+        world.timeline.after(world.pick(500...4000) * millisecond) {
+            self.disturbGatewaysRepeatedly()
+        }
+    }
+
+    /// Deletes a server's ordered indexes, or cuts them short while it is down.
+    private func spoilOrderedIndexes() {
+        guard let machine = world.pick(from: world.machines) else { return }
+        for path in world.oracle.ids.map({ machine.paths($0).orderedIndex })
+        where PosixDisk().exists(path) {
+            world.coverage.count("spoiled ordered indexes")
+            if machine.server == nil {
+                try? PosixDisk().open(path, .readWrite).truncate(to: 5000)
+            } else {
+                try? PosixDisk().remove(path)
+            }
+        }
+    }
+
+    private func launch(_ work: @escaping @Sendable () async throws -> Void) {
+        running += 1
+        world.timeline.spawn {
+            try? await work()
+            self.running -= 1
+        }
+    }
+
+    /// Sends a few requests for one name at about the same time.
+    private func sendRequests() {
+        guard running < 16, world.isFaulty else { return }
+        let isPassing = world.chance(15)
+        let bucket = Self.buckets[isPassing ? 1 : 0]
+        let name = Self.names[isPassing ? 0 : world.pick(0...Self.names.count - 1)]
+        for _ in 0..<(world.chance(30) ? 3 : 1) {
+            let client = client(bucket)
+            launch { [self] in
+                switch world.pick(1...(isPassing ? 32 : 20)) {
+                case 1...3: try await client.put(name)
+                case 4...6: try await client.put(name, if: self.client(bucket).get(name))
+                case 7: try await client.put(name, if: 0)
+                case 8: try await client.delete(name, if: self.client(bucket).get(name))
+                case 9...10:
+                    try await client.copy(name, from: world.chance(50) ? name : Self.names[0])
+                case 11...12: try await upload(name, in: bucket)
+                case 13...15: try await client.get(name)
+                case 16...18: try await client.list()
+                case 19...23: try await client.delete(name)
+                case 24...27: try await BucketLife(client.bucket).delete()
+                default: try await BucketLife(client.bucket).create()
+                }
+            }
+        }
+    }
+
+    private func upload(_ name: [UInt8], in bucket: BucketName) async throws {
+        let id = try await MultipartUpload.begin(
+            BucketObject(name, in: client(bucket).bucket), headers: []
+        ).id
+        let parts = (0..<world.pick(1...2)).map { _ in client(bucket).newBytes() }
+        @Sendable func put(_ index: Int) async throws {
+            _ = try await client(bucket).upload(id, of: name).put(
+                part: index + 1, MemorySource(parts[index]))
+        }
+        for index in parts.indices { try? await put(index) }
+        if world.chance(30) { launch { try await put(0) } }
+        if world.chance(30) {
+            launch { try await self.client(bucket).upload(id, of: name).abort() }
+        }
+        for _ in 0..<world.pick(1...2) {
+            launch { try await self.client(bucket).complete(id, of: name, parts: parts) }
+        }
+    }
+
+    /// Once the faults have stopped, a bucket serves every name, takes changes, and is swept clean.
+    private func check(_ bucket: BucketName) throws(Violation) {
+        guard !site.checker.isExcused(bucket) else { return }
+        let gateway = SimulatedGateway(site, node: world.pick(6...7), sweepWait: Self.sweepWait)
+        var failure: (any Error)?
+        // Damage that nobody knew of, or a job, may still interrupt a request.
+        for _ in 0..<4 {
+            let work = world.start {
+                if bucket == Self.buckets[1] {
+                    try await BucketLife(GatewayClient(gateway, bucket).bucket).create()
+                }
+                try await GatewayClient(gateway, bucket).list()
+                for name in Self.names {
+                    try await GatewayClient(gateway, bucket).put(
+                        name, if: GatewayClient(gateway, bucket).get(name))
+                }
+                try await GatewayClient(gateway, bucket).sweep()
+            }
+            failure =
+                if case .failure(let error) = try world.outcome(of: work) { error } else { nil }
+            guard failure != nil else { break }
+            try world.settle()
+        }
+        if let failure {
+            site.checker.fail(1, in: bucket, "it does not work after the faults: \(failure)")
+        }
+        site.checker.checkSwept(bucket)
+        site.checker.checkHistories(of: bucket)
+        if !site.checker.isExcused(bucket) { world.coverage.count("buckets checked to the end") }
+    }
+}

@@ -1,0 +1,240 @@
+import Allocation
+import BucketMessages
+import Buckets
+import Cluster
+import Model
+import Testing
+
+@testable import DiskSupport
+@testable import Needles
+
+private let name = Array("object".utf8)
+private let content = Array("part".utf8)
+
+/// Gateways on the simulated cluster; `tools/dev/simulate --buckets` chooses other seeds.
+@Suite(.serialized) struct BucketSimulationTests {
+    @Test func bucketsHold() {
+        let outcome = ClusterSimulationTests.runChosen(count: 4, .buckets).1
+        #expect(outcome.failures.map(\.seed) == [])
+        let counts = outcome.coverage.counts
+        // Each seed has two buckets, and exceptions may end the checks of fewer than half of all.
+        if let seeds = counts["seeds"], seeds >= 100 {
+            #expect((counts["buckets checked to the end"] ?? 0) > seeds)
+        }
+    }
+
+    // MARK: Outcomes
+
+    @Test func aCreateThatIsRepeatedAfterADeleteIsUnknown() {
+        BucketScript.play(catching: [.repeatedCreate, .unknownAsRefused]) { run in
+            let release = run.holdReplication(arrives: true)
+            let put = try run.start(isPlanted: true) { try await $0.put(name) }
+            try run.perform(avoiding: 0) { try await $0.delete(name) }
+            release()
+            try run.expect(put, toEndAs: .unknown)
+        }
+    }
+
+    @Test func aRepeatedDeleteThatFindsNothingIsUnknown() {
+        BucketScript.play(catching: [.unknownAsDeleted]) { run in
+            try run.perform { try await $0.put(name) }
+            let release = run.holdReplication()
+            let delete = try run.start(isPlanted: true) { try await $0.delete(name, if: 1) }
+            try run.perform(avoiding: 0) { try await $0.delete(name, if: 1) }
+            release()
+            try run.expect(delete, toEndAs: .unknown)
+        }
+    }
+
+    @Test func aDeleteDoesNotRelyOnOneThatMayBeUndone() {
+        BucketScript.play(catching: [.unconfirmed]) { run in
+            try run.perform { try await $0.put(name) }
+            _ = run.holdReplication()
+            _ = try run.start { try await $0.delete(name) }
+            let second = try run.start(isPlanted: true) { try await $0.delete(name) }
+            run.world.machines[0].crash()
+            try run.finish(second)
+            try run.perform { try await $0.get(name) }
+        }
+    }
+
+    @Test(arguments: [UInt8(0), 1])
+    func aPowerCutUndoesNoAcknowledgedChange(replication: UInt8) {
+        BucketScript.play(replication: replication) { run in
+            for round in 0..<8 {
+                try run.world.finish { [client = run.client()] in
+                    if round % 3 == 2 {
+                        try await client.delete(name)
+                    } else {
+                        try await client.put(name)
+                    }
+                }
+                for machine in run.world.machines { machine.cutPower() }
+                for machine in run.world.machines { machine.start() }
+                try run.world.run(for: 5 * second)
+                try run.perform { try await $0.get(name) }
+                try run.perform { try await $0.list() }
+            }
+        }
+    }
+
+    @Test func aNameThatIsDamagedEverywhereIsNotAbsent() {
+        BucketScript.play(replication: 0) { run in
+            try run.perform { try await $0.put(name) }
+            let volume = try run.world.volume(1, on: run.world.holders(of: 1)[0])
+            let (generation, entry) = try #require(try volume.locate(RecordKey.object(name)))
+            (generation.data.file as? SimulatedFile)?.inode.rot(at: Int(entry.offset) + 30)
+            try run.expect(run.start { try await $0.get(name) }, toEndAs: .failed)
+            try run.expect(run.start { try await $0.list() }, toEndAs: .failed)
+            try run.expect(run.start { try await $0.sweep() }, toEndAs: .unavailable)
+        }
+    }
+
+    @Test func aBucketIsNotDeletedBesideAnAcknowledgedPut() {
+        BucketScript.play(catching: [.noSeal]) { run in
+            // The deletion looks twice at each of the three members.
+            let deletion = try run.start(after: \.isScan, isPlanted: true) {
+                try await BucketLife($0.bucket).delete()
+            }
+            try run.hold(
+                deletion, after: { [request = deletion.client.request] _ in request.scans == 6 })
+            try run.expect(run.start { try await $0.put(name) }, toEndAs: .noBucket)
+            try run.finish(deletion)
+        }
+    }
+
+    // MARK: Uploads
+
+    @Test func anAbortCannotTakeTheChunksOfACompletion() {
+        BucketScript.play(catching: [.unclosedUpload, .abortWhenClosed]) { run in
+            let id = try run.beginUpload(of: name)
+            try run.perform { try await $0.putPart(of: id) }
+            let completion = try run.start(before: { $0.installs(.object) }, isPlanted: true) {
+                try await $0.complete(id)
+            }
+            try run.expect(
+                run.start(isPlanted: true) { try await $0.upload(id, of: name).abort() },
+                toEndAs: .noUpload)
+            try run.expect(completion, toEndAs: nil)
+            try run.perform { try await $0.complete(id) }
+        }
+    }
+
+    // MARK: Sweeps
+
+    @Test func aSweepWaitsForARunningPut() {
+        BucketScript.play(catching: [.noWait]) { run in
+            let (put, sweep) = try run.sweep { try await $0.put(name) }
+            try run.expect(put, toEndAs: nil)
+            try run.expect(sweep, toEndAs: nil)
+        }
+    }
+
+    @Test func aPutThatOutlastsASweepInstallsNothing() {
+        BucketScript.play(catching: [.frozenGateway, .noDeletion]) { run in
+            let (put, sweep) = try run.sweep { try await $0.put(name) }
+            if run.site.plant == .frozenGateway {
+                try run.hold(put, before: { $0.installs(.object) })
+            }
+            try run.expect(sweep, toEndAs: nil)
+            if run.site.plant != .frozenGateway {
+                run.site.checker.checkSwept(BucketRun.buckets[0])
+            }
+            try run.expect(put, toEndAs: .tooSlow)
+        }
+    }
+
+    @Test func aSweepKeepsWhatOnlySomeMembersName() {
+        BucketScript.play(catching: [.oneMember]) { run in
+            let (put, sweep) = try run.sweep { try await $0.put(name) }
+            try run.finish(put)
+            try run.hold(sweep, before: \.isScan)
+            _ = run.holdReplication()
+            _ = try run.start { try await $0.delete(name) }
+            try run.expect(sweep, toEndAs: nil)
+        }
+    }
+
+    @Test func aSweepKeepsAReplacedPartThatACompletionHasRead() {
+        BucketScript.play(catching: [.forgottenPart]) { run in
+            let (id, sweep) = try run.sweepBesidePart()
+            let completion = try run.start(after: \.isScan) { try await $0.complete(id) }
+            try run.perform(isPlanted: true) { try await $0.putPart(of: id) }
+            try run.expect(sweep, toEndAs: nil)
+            try run.expect(completion, toEndAs: nil)
+        }
+    }
+
+    @Test func aSweepKeepsAPartThatBecomesAnObjectMeanwhile() {
+        BucketScript.play(replication: 0, catching: [.objectsFirst]) { run in
+            let (id, sweep) = try run.sweepBesidePart()
+            try run.hold(sweep, after: { $0.scans(through: .max) })
+            try run.perform { try await $0.complete(id) }
+            try run.expect(sweep, toEndAs: nil)
+        }
+    }
+
+    @Test func aSweepKeepsAnUploadThatWasClosedWhileItWaited() {
+        BucketScript.play(catching: [.closedMeanwhile]) { run in
+            let (id, sweep) = try run.sweepBesidePart()
+            let completion = try run.start(after: { $0.installs(.closedUpload) }) {
+                try await $0.complete(id)
+            }
+            try run.expect(sweep, toEndAs: nil)
+            try run.expect(completion, toEndAs: nil)
+        }
+    }
+
+    @Test func aSweepOutlastsACompletionWhosePartWasUndone() {
+        BucketScript.play(catching: [.shortWait]) { run in
+            let id = try run.beginUpload(of: name)
+            let (part, sweep) = try run.sweep { try await $0.putPart(of: id) }
+            try run.world.run(for: 40 * second)
+            _ = run.holdReplication()
+            part.client.request.holdsAfter = nil
+            try run.world.run(for: second)
+            let completion = try run.start(after: \.isScan) { try await $0.complete(id) }
+            run.world.machines[0].crash()
+            run.world.machines[0].start(after: second)
+            try run.world.run(for: 45 * second)
+            try run.expect(completion, toEndAs: nil)
+            try run.expect(sweep, toEndAs: nil)
+        }
+    }
+
+    @Test func aSweepDeletesNothingWhileAnObjectLacksItsData() {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            for number in run.world.holders(of: 2) {
+                try run.world.volume(2, on: number).reconcile([.delete(100)])
+            }
+            try run.expect(run.start { try await $0.sweep() }, toEndAs: .failed)
+        }
+    }
+}
+
+extension GatewayClient {
+    fileprivate func putPart(of id: UploadID) async throws {
+        _ = try await upload(id, of: name).put(part: 1, MemorySource(content))
+    }
+    fileprivate func complete(_ id: UploadID) async throws {
+        try await complete(id, of: name, parts: [content])
+    }
+}
+
+extension BucketScript {
+    /// Has a sweep note the file of a request that is held before it installs its record.
+    fileprivate func sweep(beside work: @escaping Work) throws -> (request: Running, sweep: Running)
+    {
+        (try start(after: \.isFileWrite, work), try start(isPlanted: true) { try await $0.sweep() })
+    }
+
+    /// Returns an upload whose part a sweep has noted, and that sweep, held after its wait.
+    fileprivate func sweepBesidePart() throws -> (UploadID, Running) {
+        let id = try beginUpload(of: name)
+        let (part, sweep) = try sweep { try await $0.putPart(of: id) }
+        try expect(part, toEndAs: nil)
+        try hold(sweep, before: \.isScan)
+        return (id, sweep)
+    }
+}

@@ -1,0 +1,162 @@
+import Platform
+import Allocation
+import BucketMessages
+import Model
+import ReplicaControl
+
+@testable import BucketStorage
+@testable import Cluster
+@testable import Master
+@testable import Needles
+@testable import Replication
+
+/// What a simulated cluster does for gateways: the leader's answers, and a ``BucketHost`` on each server.
+final class BucketSite: @unchecked Sendable {
+    // Only the world's thread uses it.
+    unowned let world: World
+    let plant: BucketPlant?
+    private(set) lazy var checker = BucketChecker(self)
+    var replication: ReplicaPlacement
+    /// Sends a few requests, when a job's step is under way.
+    var sendRequests: () -> Void = {}
+    /// Lets a script delay or alter what a coordinator sends to another member.
+    var relay: ((BucketChange, _ send: @escaping MemberCall, @escaping MemberReply) -> Void)?
+    private(set) var collections: [VolumeID: String] = [:]
+    private var hosts: [ObjectIdentifier: BucketHost] = [:]
+    private var deleting: [BucketName: Int] = [:]
+    /// The keys below belong to the ordinary clients.
+    private var nextKey: NeedleKey = 100
+
+    typealias MemberReply = @Sendable (ChangeOutcome<Void>) -> Void
+    typealias MemberCall = @Sendable (@escaping MemberReply) -> Void
+
+    init(_ world: World, replication: UInt8, plant: BucketPlant? = nil) {
+        self.world = world
+        self.plant = plant
+        self.replication = ReplicaPlacement(stored: replication)
+        world.buckets = self
+    }
+
+    // MARK: Servers
+
+    func perform(_ request: HostRequest, on server: Server) async throws(BucketError) -> HostReply {
+        guard server.isAlive else { throw BucketError(.unknown, "killed") }
+        let host =
+            hosts[ObjectIdentifier(server)]
+            ?? BucketHost(server.host, server) { [timeline = world.timeline] in timeline.spawn($0) }
+        hosts[ObjectIdentifier(server)] = host
+        let began = world.now
+        return try await host.perform(request) { [self] change, volume in
+            checker.noteSubmission(of: change, to: volume)
+            let own = GatewayChange(
+                change: change, site: self, server: server, volume: volume, began: began)
+            let outcome = try? await world.timeline.suspend(
+                timeout: 100 * second, isCancellable: false
+            ) {
+                (respond: @escaping Completion<ChangeOutcome<ChangeReceipt>>) in
+                server.host.submit(own, to: volume) { admission in
+                    admission.end()
+                    respond(.success(.failure(.busy("compatibility mode"))))
+                } completion: {
+                    respond(.success($0))
+                }
+            }
+            return outcome ?? .failure(.busy("killed"))
+        }
+    }
+
+    func noteEnd(of server: Server) {
+        hosts.removeValue(forKey: ObjectIdentifier(server))?.indexes.close()
+    }
+
+    // MARK: The leader
+
+    func perform(_ request: LeaderRequest, by leader: Leader) async throws(BucketError)
+        -> LeaderReply
+    {
+        var directory: BucketDirectory {
+            BucketDirectory(topology: leader.topology, isWarmingUp: leader.conditions.isWarmingUp)
+        }
+        guard let bucket = request.bucket else {
+            return request.action == .list ? try directory.list() : directory.locate(request.volume)
+        }
+        let data = LayoutKey(collection: bucket.dataCollection, replication: replication)
+        if request.action == .create, try directory.needsCreation(bucket) {
+            try await create(firstOf: directory.layouts(ofNames: bucket, beside: data), by: leader)
+        }
+        var reply = try directory.find(bucket, expected: request.volume)
+        switch request.action {
+        case .list, .locate, .find, .create: break
+        case .survey:
+            return try directory.survey(
+                bucket, names: request.volume, leader.scheduler, leader.conditions)
+        case .delete: try await delete(bucket, names: reply.volume, by: leader)
+        case .assign:
+            guard deleting[bucket] != leader.term else {
+                throw BucketError(.unavailable, "it is being deleted")
+            }
+            let all = leader.catalog.buckets[bucket].data.sorted()
+            guard
+                let id = world.pick(
+                    from: all.filter { ReplicaSet($0, in: leader.map)?.isAssignable == true })
+            else {
+                if all.count < 3 || !world.isFaulty, !isCreating(in: bucket, by: leader) {
+                    try await create(firstOf: [data], by: leader)
+                }
+                throw BucketError(.unavailable, "no volume is writable")
+            }
+            reply = directory.locate(id)
+            reply.key = exchange(&nextKey, with: nextKey + request.count)
+            reply.cookie = UInt32(truncatingIfNeeded: world.generator.next())
+        }
+        return reply
+    }
+
+    private func isCreating(in bucket: BucketName, by leader: Leader) -> Bool {
+        (leader.scheduler.waiting + leader.scheduler.running.values).contains {
+            $0.kind == .create && collections[$0.volume] == bucket.dataCollection
+        }
+    }
+
+    private func create(firstOf layouts: [LayoutKey], by leader: Leader) async throws(BucketError) {
+        for layout in layouts
+        where layout.diskType.isEmpty && (world.oracle.ids.count < 20 || !world.isFaulty) {
+            guard let servers = world.chooseServers(for: layout.replication, among: leader) else {
+                continue
+            }
+            let id = world.oracle.addVolume(ttl: .none)
+            collections[id] = layout.collection
+            let info = VolumeInfo(
+                id: id, collection: layout.collection, replication: layout.replication)
+            try await run(
+                .create(info, on: servers.map(\.key), preallocate: 0, timeout: .seconds(5)), id,
+                leader)
+            world.oracle.volumes[id]?.isPublished = true
+            return
+        }
+        throw BucketError(.unavailable, "too few servers are connected")
+    }
+
+    private func delete(_ bucket: BucketName, names: VolumeID, by leader: Leader)
+        async throws(BucketError)
+    {
+        guard deleting[bucket] != leader.term, !isCreating(in: bucket, by: leader) else {
+            throw BucketError(.unavailable, "the bucket is busy")
+        }
+        deleting[bucket] = leader.term
+        defer { if deleting[bucket] == leader.term { deleting[bucket] = nil } }
+        if leader === world.leader { checker.noteDeletion(of: bucket) }
+        for id in leader.catalog.buckets[bucket].data.sorted() + [names] {
+            try await run(.delete, id, leader)
+        }
+    }
+
+    private func run(_ request: JobRequest, _ id: VolumeID, _ leader: Leader)
+        async throws(BucketError)
+    {
+        let job = try? await Executor(leader).perform(request, for: id, queueTimeout: .seconds(5))
+        guard job?.state == .done else {
+            throw BucketError(.unavailable, job?.error ?? "the job did not run")
+        }
+    }
+}

@@ -1,0 +1,153 @@
+import Platform
+import BucketMessages
+import Buckets
+import Bytes
+import Model
+import ReplicaControl
+
+/// One life of a gateway, which can be paused and killed.
+final class SimulatedGateway: @unchecked Sendable {
+    // Only the world's thread uses it.
+    /// The numbers of gateways in the network, between those of servers and masters.
+    static let nodes = 6..<9
+
+    let site: BucketSite
+    let node: Int
+    let cache: BucketCache
+    var isAlive = true
+    var pausedUntil: Ticks = 0
+
+    init(_ site: BucketSite, node: Int = nodes.lowerBound, sweepWait: Duration) {
+        var settings = BucketSettings()
+        settings.sweepWait = sweepWait
+        settings.chunkBits = 5
+        settings.leastPart = 1
+        settings.censusFiles = node == Self.nodes.lowerBound ? .max : 4
+        self.site = site
+        self.node = node
+        cache = BucketCache(settings)
+    }
+}
+
+/// The network and clocks as one request at a gateway sees them.
+final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
+    // Only the world's thread uses it.
+    typealias Selection = (HostRequest.Operation) -> Bool
+
+    let gateway: SimulatedGateway
+    /// A script holds the request before it sends such a message, or after the reply, until it resets this.
+    var holdsBefore, holdsAfter: Selection?
+    private(set) var isHeld = false
+    private(set) var scans = 0
+    /// A server that the request cannot reach.
+    var avoided: String?
+    /// Whether a replica that has not heard of its exclusion has answered for the names.
+    private(set) var hasReadStale = false
+    var planter: BucketPlanter?
+
+    init(_ gateway: SimulatedGateway) { self.gateway = gateway }
+
+    private var site: BucketSite { gateway.site }
+    private var world: World { site.world }
+
+    func bucket(_ name: BucketName) -> Bucket { Bucket(name, self, gateway.cache) }
+
+    /// Waits while the gateway is paused, and throws once it is dead.
+    private func proceed(orThrow kind: BucketError.Kind) async throws(BucketError) {
+        while gateway.pausedUntil > world.now { await wait(gateway.pausedUntil - world.now) }
+        guard gateway.isAlive, !world.isOver else {
+            throw BucketError(kind, "the gateway was killed")
+        }
+    }
+
+    private func wait(_ ticks: Ticks) async {
+        try? await world.timeline.suspend(timeout: ticks, isCancellable: false) {
+            (_: @escaping Completion<Void>) in
+        }
+    }
+
+    private func hold(while isSelected: () -> Bool) async {
+        while isSelected(), !world.isOver {
+            isHeld = true
+            await wait(50 * millisecond)
+            isHeld = false
+        }
+    }
+
+    func ask(_ request: LeaderRequest) async throws(BucketError) -> LeaderReply {
+        try await proceed(orThrow: .unavailable)
+        guard let leader = world.leader,
+            let delay = world.latency(from: gateway.node, to: leader.node)
+        else {
+            throw BucketError(.unavailable, "there is no leader")
+        }
+        await wait(delay)
+        guard !leader.hasEnded else { throw BucketError(.unavailable, "the leader has changed") }
+        return try await site.perform(request, by: leader)
+    }
+
+    func send(_ request: HostRequest, to url: String, timeout: Duration) async throws(BucketError)
+        -> HostReply
+    {
+        guard let planter else { return try await deliver(request, to: url, timeout: timeout) }
+        return try await planter.send(request) { request throws(BucketError) in
+            try await deliver(request, to: url, timeout: timeout)
+        }
+    }
+
+    private func deliver(_ request: HostRequest, to url: String, timeout: Duration)
+        async throws(BucketError) -> HostReply
+    {
+        await hold { holdsBefore?(request.operation) == true }
+        try await proceed(orThrow: .unavailable)
+        let machine = world.machine(at: url)
+        guard url != avoided, machine.server != nil || !machine.hasPower else {
+            throw BucketError(.unavailable, "connection refused")
+        }
+        let result = try? await world.timeline.suspend(timeout: timeout.ticks, isCancellable: false)
+        {
+            (respond: @escaping Completion<Result<ByteBuffer, BucketError>>) in
+            world.request(
+                from: gateway.node, to: machine, mayRepeat: request.operation.isRepeatable,
+                { [self] server, reply in
+                    world.timeline.spawn { reply(.success(await self.serve(request, on: server))) }
+                },
+                respond)
+        }
+        if request.operation.isScan { scans += 1 }
+        await hold { holdsAfter?(request.operation) == true }
+        try await proceed(orThrow: .unknown)
+        guard let result else { throw BucketError(.unknown, "no response") }
+        return try HostReply(body: result.get(), for: request)
+    }
+
+    private func serve(_ request: HostRequest, on server: Server) async -> Result<
+        ByteBuffer, BucketError
+    > {
+        var bytes = request.encoded
+        bytes.writeImmutableBuffer(request.payload)
+        do {
+            let reply = try await site.perform(HostRequest(decoding: bytes), on: server)
+            if site.checker.isStale(server, for: request) { hasReadStale = true }
+            return .success(reply.body(for: request))
+        } catch {
+            world.tell(
+                "\(server.name) fails \("\(request.operation)".prefix(30)) in volume \(request.volume): \(error)"
+            )
+            return .failure(error)
+        }
+    }
+
+    func sleep(_ duration: Duration) async throws(BucketError) {
+        try await proceed(orThrow: .unavailable)
+        await wait((planter?.sleep(duration) ?? duration).ticks)
+    }
+
+    func spawn(_ work: @escaping @Sendable () async -> Void) { world.timeline.spawn(work) }
+    var now: Duration { .microseconds(world.now) }
+    /// Each gateway's clock is off by days.
+    var wallClock: UInt64 {
+        UInt64((World.origin + world.now) / millisecond + (gateway.node - 7) * 300_000_000)
+    }
+    func random() -> UInt64 { world.generator.next() }
+}
