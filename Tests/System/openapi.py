@@ -173,6 +173,8 @@ class Tour:
             call("volume", "undeleteFile", fid=fid)
             call(server, "deleteFiles", 202, fid=[fid, "invalid"])
         call("volume", "confirmClock")
+        for server in PORTS:
+            call(server, "serveGateway", 400)
         call("volume", "getLeaderPage", 302, {"Accept": "text/html"})
 
     def jobs(self) -> None:

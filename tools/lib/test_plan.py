@@ -29,7 +29,7 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
 # These Swift tests have steps of their own. The step of a target runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 # These take minutes without optimization, so they run in the system suite.
 LONG_PLANT_TESTS = r"\.(Years|Cluster)SimulationTests/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs)"
@@ -183,6 +183,7 @@ def full() -> list[Step]:
             "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
             "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
+            "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,stored",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -237,7 +238,8 @@ def system() -> list[Step]:
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 1000", ("release",), Lane.BACKGROUND),
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
-        Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-tier",), Lane.BACKGROUND),
+        Step("simulate-buckets", "tools/dev/simulate --buckets 1 1000", ("simulate-tier",), Lane.BACKGROUND),
+        Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-buckets",), Lane.BACKGROUND),
         Step("planted-bugs-cluster", optimized_plants, ("simulate-unattended",), Lane.BACKGROUND),
         Step("simulate-years", "tools/dev/simulate --years 1 200", ("planted-bugs-cluster",), Lane.BACKGROUND),
         Step("planted-bugs-years", optimized_plants,

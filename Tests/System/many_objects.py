@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""Fills one bucket with S3_OBJECTS small objects, and checks its listings through a restart, a vacuum and a move.
+
+It prints the processor time of each request at a hundredth of the objects and at all of them, and the longest time that a
+change of a name has taken during each event. The bucket has two replicas. It needs wrk, and WEED_BINARY.
+"""
+
+import ctypes
+import functools
+import hashlib
+import itertools
+import os
+import re
+import shutil
+import struct
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
+from cells import check
+from harness import say
+from local_cluster import run_scenarios
+from s3_client import S3, GatewayCluster
+
+COUNT = int(os.environ.get("S3_OBJECTS", 1_000_000))
+# The names of new objects begin here, and this many of them include one checkpoint of the index.
+NEW, CHECKPOINT = 10**8, 66_000
+# wrk discards its first request, and ends only by time, so the script ends it once every name has been asked for.
+SCRIPT = """
+function init(words) kind, number, last = words[1], tonumber(words[2]) - 1, tonumber(words[3]); left = tonumber(words[4]); sent = -1; count = left end
+function request()
+  sent = sent + 1
+  if sent > count then return wrk.format("GET", "/") end
+  local name = string.format("%09d", kind == "put" and number + sent or math.random(0, last - 1001))
+  if kind == "list" then return wrk.format("GET", "/many?list-type=2&start-after=" .. name) end
+  if kind == "get" then return wrk.format("GET", "/many/" .. name) end
+  return wrk.format("PUT", "/many/" .. name, nil, string.format("%32s", name))
+end
+function response(status, headers, body)
+  if status ~= 200 then print(body); os.exit(1) end
+  if sent <= count or not body:find("ListAllMyBuckets", 1, true) then left = left - 1 end
+  if left == 0 then os.exit(0) end
+end
+"""
+
+
+def processor_seconds(lab):
+    fields = [Path(f"/proc/{node.pid}/stat").read_text().split()[13:15] for node in lab.nodes if node.is_running()]
+    return sum(int(ticks) for pair in fields for ticks in pair) / os.sysconf("SC_CLK_TCK")
+
+
+def await_rest(lab):
+    while (before := processor_seconds(lab)) and (time.sleep(2) or processor_seconds(lab) > before + 0.1):
+        pass
+
+
+def send(lab, s3, kind, first, last, count):
+    (lab.base / "load.lua").write_text(SCRIPT)
+    done = subprocess.run(["wrk", "-t1", f"-c{4 if kind == 'list' else 64}", "-d24h", "--timeout=2m", "-s", lab.base / "load.lua", f"http://127.0.0.1:{s3.port}",
+                           "--", *map(str, (kind, first, last, count))], capture_output=True, text=True)
+    check(done.returncode == 0, f"{kind}: {done.stdout}{done.stderr}")
+
+
+def load(lab, s3, kind, first, last, count):
+    """Returns the servers' processor time for each request, in microseconds."""
+    before = processor_seconds(lab)
+    send(lab, s3, kind, first, last, count)
+    await_rest(lab)
+    return round((processor_seconds(lab) - before) / count * 1e6)
+
+
+def page(s3, first):
+    """Checks the page that begins with this object."""
+    body = s3.get("many", query={"list-type": 2, "prefix": "0", "start-after": f"{first - 1:09}"})
+    check(re.findall(rb"<Key>(\d+)", body) == [b"%09d" % number for number in range(first, min(COUNT, first + 1000))], f"the page at {first} is wrong")
+
+
+def write_bucket(directory, count):
+    """Writes the data files of a vacuumed bucket, as docs/reference/format.md describes them, many times faster than puts would."""
+    crc = ctypes.CDLL("libisal.so.2").crc32_iscsi
+    clock = itertools.count(now := time.time_ns() - 10**10)
+
+    def needle(key, data):
+        body = struct.pack(">IQII", 0x73336E6D, key, len(data) + 5, len(data)) + data + struct.pack(">xIQ", ~crc(data, len(data), -1) & 0xFFFFFFFF, next(clock))
+        return body + bytes(8 - len(body) % 8)
+    digest = functools.reduce(lambda value, byte: (value ^ byte) * 0x100000001B3 % 2**64, b"many", 0xCBF29CE484222325)
+    with open(directory / f"s3names_many_{digest >> 32 | 1 << 31:x}_1.dat", "wb") as names, open(directory / "s3_many_2.dat", "wb") as chunks:
+        for file in names, chunks:
+            file.write(b"\3\1" + bytes(6) + needle(0, struct.pack(">BBQQ19x", 1, 4, 1, now // 10**6)))
+        chunks.writelines(needle(number + 1, b"%32d" % number) for number in range(count))
+        for entry in sorted((int.from_bytes(hashlib.sha256(b"%09d" % number).digest()[:8], "big") | 3 << 62) << 32 | number for number in range(count)):
+            key, number = divmod(entry, 2**32)
+            names.write(needle(key, struct.pack(">BxQQH9sxH16s6xIIQIIBH4x", 1, key, now // 10**6, 9, b"%09d" % number, 16, hashlib.md5(b"%32d" % number).digest(),
+                                                1, 2, number + 1, 0x73336E6D, 32, 21, 1)))
+
+
+def fill(lab, count):
+    """Starts a cluster with a bucket of this size, and prints what its requests cost."""
+    lab.timeout = 1800
+    lab.keys(anonymous=["Admin"])
+    lab.start(0, flags=["-defaultReplication=001"])
+    servers = [lab.new_server(), lab.new_server()]
+    write_bucket(servers[0].directory, count)
+    shutil.copytree(servers[0].directory, servers[1].directory, dirs_exist_ok=True)
+    began = time.monotonic()
+    lab.join(*servers)
+    s3 = S3(lab.gateway().port)
+    lab.wait("the bucket", lambda: s3.get("many"))
+    await_rest(lab)
+    say(f"{count} objects were indexed in {time.monotonic() - began:.0f} s")
+    say(f"get {load(lab, s3, 'get', 0, count, 30_000)} µs, page {load(lab, s3, 'list', 0, count, 500)} µs, put {load(lab, s3, 'put', NEW, count, CHECKPOINT)} µs")
+    return s3
+
+
+def during(lab, s3, random, what, event):
+    """Runs an event under steady changes, each of which the next listing must show."""
+    is_over, changes, listings = threading.Event(), [], []
+
+    def change(method, name):
+        began = time.monotonic()
+        lab.wait("a change", lambda: s3.send(method, f"many/{name}").status < 300)
+        changes.append(time.monotonic() - began)
+
+    def keep_changing():
+        while not is_over.wait(0.01):
+            change("PUT", f"steady/{random.randrange(100_000)}")
+
+    def keep_listing():
+        while not is_over.wait(0.2):
+            name = f"probe/{time.monotonic_ns()}"
+            change("PUT", name)
+            began = time.monotonic()
+            check(lab.wait("a listing", lambda: [s3.names("many", prefix="probe/")]) == [[name]], "a listing lacks a change")
+            listings.append(time.monotonic() - began)
+            page(s3, random.randrange(COUNT))
+            change("DELETE", name)
+    began = time.monotonic()
+    with ThreadPoolExecutor(9) as pool:
+        tasks = [pool.submit(work) for work in [keep_listing] + [keep_changing] * 8]
+        try:
+            time.sleep(2), event(), lab.healthy(), time.sleep(5)
+        finally:
+            is_over.set()
+        for task in tasks:
+            task.result()
+    say(f"{what}, {time.monotonic() - began:.0f} s: {len(changes)} changes took at most {max(changes):.2f} s, and {len(listings)} listings {max(listings):.1f} s")
+
+
+def events(lab, s3, random):
+    (names,) = lab.volumes("s3names_")
+    stays, leaves = lab.members(names)[:2]
+    during(lab, s3, random, "checkpoints", lambda: send(lab, s3, "put", 2 * NEW, COUNT, CHECKPOINT))
+    during(lab, s3, random, "a restart", lambda: (stays.kill(), stays.start(), lab.await_servers()))
+    during(lab, s3, random, "a vacuum", lambda: lab.run("volume vacuum -garbageThreshold=0", names))
+    during(lab, s3, random, "a move", lambda: lab.run("volume move", f"-from={leaves.address}", names))
+    # Only the replica that the move has made is left to answer.
+    lab.stop(stays)
+    lab.wait("its index", lambda: s3.get("many"))
+    for first in range(0, COUNT, 1000):
+        page(s3, first)
+    lab.join(stays)
+
+
+def few(lab, _):
+    fill(lab, COUNT // 100)
+
+
+def many(lab, random):
+    s3 = fill(lab, COUNT)
+    lab.add(1)
+    events(lab, s3, random)
+
+
+if __name__ == "__main__":
+    run_scenarios("many-objects", __doc__, [few, many], GatewayCluster)
