@@ -583,6 +583,19 @@ paths:
           headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
           content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
 
+  /bucket:
+    post:
+      operationId: serveGateway
+      tags: [volumes]
+      summary: Serve weed's S3 gateway
+      description: The messages of this route are internal, and may change with any release.
+      x-permission: {master: admin, volume: admin}
+      responses:
+        "400":
+          description: The request is not a gateway's.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+        "401": {$ref: "#/components/responses/NeedsAdmin"}
+
   /clock/confirm:
     post:
       operationId: confirmClock
