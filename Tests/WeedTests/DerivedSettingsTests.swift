@@ -46,7 +46,7 @@ struct DerivedSettingsTests {
             "server", "master", "volume", "scaffold", "certs", "export", "index export", "cat",
             "raft add", "raft remove", "raft transfer", "raft readdress", "raft reset",
             "raft recover", "raft adopt", "completion bash", "completion zsh", "completion fish",
-            "mirror run",
+            "mirror run", "s3",
         ]
         func check(_ command: Command, _ path: [String]) {
             for next in command.commands { check(next, path + [next.name]) }
