@@ -13,7 +13,7 @@ import Testing
         "volume list", "volume files", "volume verify", "raft list", "raft status", "backup list",
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
-        "completion fish", "mirror run", "mirror status", "tier list",
+        "completion fish", "mirror run", "mirror status", "tier list", "s3", "config s3",
     ]
 
     private let cluster: AdminCluster
@@ -167,6 +167,8 @@ import Testing
         // Tests/System/tier.py has the dry runs that need a store.
         try preview("volume tier", "1", says: "has no object store", code: 1)
         try preview("tier prune", "", says: "no object store", code: 78)
+        // Tests/System/s3.py has the dry run that needs a bucket.
+        try preview("bucket sweep", "pics", says: "no bucket pics", code: 1)
         try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")

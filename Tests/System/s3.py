@@ -35,7 +35,9 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
 from cells import check
 from harness import LOOPBACK, say
+from ledger import pasted, printed_commands
 from local_cluster import Node, run_scenarios
+from remedy_table import follows
 from s3_client import S3, GatewayCluster, sha256
 
 MIB = 1 << 20
@@ -215,6 +217,7 @@ def isolation(lab, _):
     check(s3.get("pics/a") == b"private", "the object has changed")
 
 
+@follows("bucket sweep -force")
 def outage(lab, random):
     s3 = begin(lab, servers=3)
     for number in range(110):
@@ -229,7 +232,8 @@ def outage(lab, random):
     lab.wait("the sweep to ask", lambda: "weed bucket sweep -force pics" in gateway.log())
     lab.run("bucket sweep -dryRun pics", says="seem unused")
     check(lab.stored_bytes() > 1_000_000, "the files were deleted unasked")
-    lab.run("bucket sweep -force -wait=1s pics")
+    command = next(text for text in printed_commands(gateway.log()) if "bucket sweep" in text)
+    lab.run(pasted(command).removeprefix("weed "), "-wait=1s")
     check(lab.stored_bytes() < 20_000 and S3(gateway.port).get("pics/new") == b"new", "the sweep has deleted the wrong files")
 
 
