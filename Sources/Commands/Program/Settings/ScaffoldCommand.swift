@@ -84,7 +84,9 @@ struct ScaffoldCommand: Previewable {
     /// The content of the file; `nil` for a file of SeaweedFS that weed does not use.
     private var text: String? {
         switch kind {
-        case .weed: ScaffoldCommand.settings([MasterCommand.command, VolumeCommand.command])
+        case .weed:
+            ScaffoldCommand.settings(
+                [MasterCommand.command, VolumeCommand.command], optionalPart: "s3")
         case .master: ScaffoldCommand.settings([MasterCommand.command])
         case .volume: ScaffoldCommand.settings([VolumeCommand.command])
         case .security: ScaffoldCommand.security
@@ -94,7 +96,7 @@ struct ScaffoldCommand: Previewable {
     }
 
     /// Returns a sample of `weed.toml` with the settings of these commands.
-    private static func settings(_ parts: [Command]) -> String {
+    private static func settings(_ parts: [Command], optionalPart: String? = nil) -> String {
         SampleFile(
             """
             Configuration for weed, read with -options=weed.toml. Each setting is shown with its \
@@ -106,7 +108,7 @@ struct ScaffoldCommand: Previewable {
             `weed master` and `weed volume` read the same file. Settings above the first table \
             apply to both; when they run as separate processes, these may also be set in [master] \
             or [volume].
-            """, whole: ServerCommand.command, parts: parts
+            """, whole: ServerCommand.command, parts: parts, optionalPart: optionalPart
         ).text
     }
 
