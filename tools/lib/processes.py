@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import time
 
 
 def stat(pid: int) -> list[str]:
@@ -29,3 +30,15 @@ def peak_memory(pid: int) -> int:
     """The most bytes that were resident."""
     with open(f"/proc/{pid}/status") as file:
         return next(int(line.split()[1]) for line in file if line.startswith("VmHWM:")) << 10
+
+
+def anonymous_memory(pid: int) -> int:
+    """The resident bytes that no file backs, or 0 for a process that has ended but was not waited for."""
+    with open(f"/proc/{pid}/status") as file:
+        return sum(int(line.split()[1]) for line in file if line.startswith("RssAnon:")) << 10
+
+
+def precise_seconds(pid: int) -> float:
+    """User and system time of a process without its children, not rounded to clock ticks."""
+    # Python lacks clock_getcpuclockid, so this computes the id that it returns on Linux.
+    return time.clock_gettime((~pid << 3) | 2)
