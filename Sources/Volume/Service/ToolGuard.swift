@@ -1,3 +1,4 @@
+import HTTPServer
 package import Model
 package import Needles
 package import RPC

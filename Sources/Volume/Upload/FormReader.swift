@@ -1,3 +1,4 @@
+import HTTPServer
 import Bytes
 
 /// Extracts the file from a multipart form: the first part with a file name, or else the first part.

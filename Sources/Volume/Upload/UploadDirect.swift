@@ -65,7 +65,9 @@ final class DirectUpload: Sendable {
 
         private static func of(_ type: Span<UInt8>?, _ request: HTTPRequest) -> Form? {
             guard let type, !type.isEmpty else { return nil }
-            if UploadHead.isForm(type) { return UploadHead.boundary(in: type).map(multipart) }
+            if MultipartParser.isForm(type) {
+                return MultipartParser.boundary(in: type).map(multipart)
+            }
             guard !UploadRules.isCompressible(mime: type) else { return nil }
             let mime = text(type, type.indices)
             return request.withPath { path in

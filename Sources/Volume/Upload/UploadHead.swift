@@ -120,28 +120,10 @@ final class UploadHead: Sendable {
                 if isPost, isReplicate || !request.hasBody { throw .notMultipart }
                 return .raw
             }
-            guard isPost || !isReplicate, isForm(type) else { return .raw }
-            guard let boundary = boundary(in: type) else { throw .noBoundary }
+            guard isPost || !isReplicate, MultipartParser.isForm(type) else { return .raw }
+            guard let boundary = MultipartParser.boundary(in: type) else { throw .noBoundary }
             return .multipart(boundary: boundary)
         }
-    }
-
-    /// Returns the boundary that a content type names, or `nil` if it is missing or unusable.
-    static func boundary(in type: Span<UInt8>) -> String? {
-        MediaParameters.value(of: "boundary", in: type).flatMap {
-            (1...MultipartParser.boundaryLimit).contains($0.utf8.count) ? $0 : nil
-        }
-    }
-
-    /// Returns whether a content type is `multipart/form-data`, ignoring case.
-    static func isForm(_ type: Span<UInt8>) -> Bool {
-        let name: StaticString = "multipart/form-data"
-        let all = trimmed(type, type.indices)
-        let length = name.utf8CodeUnitCount
-        let end = all.lowerBound + length
-        guard all.count >= length, matches(type, all.lowerBound..<end, name) else { return false }
-        // A form with a wrong separator must not be stored whole, as if it were the file.
-        return end == all.upperBound || type[end] == 0x3b || type[end] == 0x2c || type[end] <= 0x20
     }
 
     private static func rawHeaders(_ request: HTTPRequest) -> MultipartHeaders {

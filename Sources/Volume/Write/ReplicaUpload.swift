@@ -110,7 +110,8 @@ package struct ReplicaUpload: Sendable {
     ) -> ClientRequest {
         // Without `type=replicate`, the receiver would parse a raw file of type
         // `multipart/form-data` as a form.
-        let looksLikeForm = UploadHead.isForm(mime.utf8.span) && envelope.query != "type=replicate"
+        let looksLikeForm =
+            MultipartParser.isForm(mime.utf8.span) && envelope.query != "type=replicate"
         let (head, tail) =
             isRaw && !looksLikeForm ? raw(to: address, envelope) : form(to: address, envelope)
         var request = body.request(to: address, head, tail: tail, pool: pool, on: loop)

@@ -2,6 +2,7 @@ import Model
 import Bytes
 
 @testable import Needles
+@testable import HTTPServer
 @testable import Volume
 
 /// Parsers of the volume server.
@@ -56,7 +57,7 @@ enum UploadTargets {
     static func filename(_ input: ByteInput) {
         let bytes = input.all
         _ = UploadRules.baseName(MultipartHeaders(block: ByteBuffer(bytes: bytes)).filename)
-        _ = UploadHead.boundary(in: bytes.span)
+        _ = MultipartParser.boundary(in: bytes.span)
         Disposition.withValue(name: bytes.span, isAttachment: true) { header in
             for index in header.indices {
                 precondition(header[index] >= 0x20 || header[index] == 9, "a control character")

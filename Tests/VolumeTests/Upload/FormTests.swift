@@ -1,6 +1,7 @@
 import Bytes
 import Testing
 
+@testable import HTTPServer
 @testable import Volume
 
 /// The forms of real clients: the file's bytes and name are stored, or the cause is named.

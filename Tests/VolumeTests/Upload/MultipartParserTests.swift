@@ -1,6 +1,7 @@
 import Bytes
 import Testing
 
+@testable import HTTPServer
 @testable import Volume
 
 /// A part as the parser told of it.

@@ -1,6 +1,7 @@
 import Bytes
 import Testing
 
+@testable import HTTPServer
 @testable import Volume
 
 @Suite struct MediaParametersTests {

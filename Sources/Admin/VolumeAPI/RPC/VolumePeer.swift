@@ -26,9 +26,12 @@ struct VolumePeer: Sendable {
 
     func deleteCollection(_ name: String) async throws(PeerError) {
         try await run { store in
+            // Shards have no marker, so they count as a bucket's unless a replica shows otherwise.
             if let bucket = BucketName(collection: name),
-                store.volumes.contains(where: { $0.collection == name && $0.bucket != nil })
-                    || service.shards.host.shards.all.contains(where: { $0.collection == name })
+                case let own = store.volumes.filter({ $0.collection == name }),
+                own.contains(where: { $0.bucket != nil })
+                    || (own.isEmpty
+                        && service.shards.host.shards.all.contains { $0.collection == name })
             {
                 throw NeedleError.invalid("collection \(name) is kept: \(bucket.refusal)")
             }

@@ -1,5 +1,4 @@
 import Bytes
-import HTTPServer
 import Model
 
 /// Finds a parameter in a header such as `form-data; name="file"; filename="a.txt"`.
@@ -7,14 +6,14 @@ import Model
 /// Parsing is lenient: parameters may be quoted or not, in any order and case, with `\"` inside
 /// quotes. The extended form `filename*=utf-8''%C3%A9.txt` overrides the plain form, and so do
 /// the numbered sections `filename*0`, `filename*1*` and so on (RFC 2231).
-enum MediaParameters {
+package enum MediaParameters {
     /// The maximum number of parameters parsed per header.
     ///
     /// The longest name that is stored fits even if each of its bytes has a section of its own.
-    static let countLimit = 32 + UploadRules.textLimit
+    static let countLimit = 32 + Int(UInt8.max)
 
     /// The value of a parameter.
-    enum Value: Equatable {
+    package enum Value: Equatable {
         case text(String)
         /// Bytes that are not UTF-8 and name no character set, read as Windows-1252.
         case guessed(String)
@@ -30,7 +29,7 @@ enum MediaParameters {
     }
 
     /// Returns the first value of the parameter `name`, which must be lower case.
-    static func value(of name: StaticString, in header: Span<UInt8>) -> String? {
+    package static func value(of name: StaticString, in header: Span<UInt8>) -> String? {
         switch find(name, in: header) {
         case .text(let text), .guessed(let text): text
         case .undecodable, nil: nil
@@ -38,7 +37,7 @@ enum MediaParameters {
     }
 
     /// Like ``value(of:in:)``, and tells how reliably the value was decoded.
-    static func find(_ name: StaticString, in header: Span<UInt8>) -> Value? {
+    package static func find(_ name: StaticString, in header: Span<UInt8>) -> Value? {
         // The parameters normally begin after the first `;` (0x3b).
         let word = 0..<header.position(of: 0x3b, in: header.indices)
         // Some clients send parameters alone, as in `filename="x"`, so an `=` (0x3d) in the first

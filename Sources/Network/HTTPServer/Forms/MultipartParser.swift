@@ -48,6 +48,8 @@ public struct MultipartParser: Sendable {
     /// The number of bytes of `input` already searched, so that a search can resume there.
     private var scanned = 0
     private var parts = 0
+/// Whether a part with a file name gets its field name too, which costs a second search.
+package var readsAllFieldNames = false
 
     /// Creates a parser for the `boundary` parameter of the content type, without the leading
     /// dashes.
@@ -59,7 +61,25 @@ public struct MultipartParser: Sendable {
         dashBoundary = delimiter[2..<text.writerIndex]
     }
 
-    /// Adds the next piece of the body.
+        /// Returns the boundary that a content type names, or `nil` if it is missing or unusable.
+    package static func boundary(in type: Span<UInt8>) -> String? {
+        MediaParameters.value(of: "boundary", in: type).flatMap {
+            (1...MultipartParser.boundaryLimit).contains($0.utf8.count) ? $0 : nil
+        }
+    }
+
+    /// Returns whether a content type is `multipart/form-data`, ignoring case.
+    package static func isForm(_ type: Span<UInt8>) -> Bool {
+        let name: StaticString = "multipart/form-data"
+        let all = trimmed(type, type.indices)
+        let length = name.utf8CodeUnitCount
+        let end = all.lowerBound + length
+        guard all.count >= length, matches(type, all.lowerBound..<end, name) else { return false }
+        // A form with a wrong separator must not be stored whole, as if it were the file.
+        return end == all.upperBound || type[end] == 0x3b || type[end] == 0x2c || type[end] <= 0x20
+    }
+
+/// Adds the next piece of the body.
     public mutating func feed(_ piece: ByteBuffer) {
         if input.readableBytes == 0 {
             input = piece
@@ -105,7 +125,7 @@ public struct MultipartParser: Sendable {
     /// Consumes the closing boundary after a part if little else remains, and returns whether it did.
     ///
     /// This is a shortcut for the usual end of a form, which omits ``Event/end``.
-    mutating func skipClosingLine() -> Bool {
+    package mutating func skipClosingLine() -> Bool {
         let length = dashBoundary.count
         guard input.readableBytes <= length + 4,
             input.getInteger(at: input.readerIndex + length, as: UInt16.self) == 0x2d2d
@@ -116,7 +136,7 @@ public struct MultipartParser: Sendable {
     }
 
     /// Copies the few bytes that are not parsed yet, so that they do not keep a large piece alive.
-    mutating func releaseInput() {
+    package mutating func releaseInput() {
         guard input.storageCapacity > 2 * input.readableBytes else { return }
         var rest = ByteBuffer()
         if input.readableBytes > 0 { rest.writeImmutableBuffer(input) }
@@ -177,7 +197,7 @@ extension MultipartParser {
             guard end < MultipartParser.headersLimit else { throw .headersTooLong }
             let isEmpty = end == scanned || (end == scanned + 1 && bytes[scanned] == 0x0d)
             scanned = isEmpty ? 0 : end + 1
-            if isEmpty { return input.readSlice(length: end + 1).map(MultipartHeaders.init) }
+            if isEmpty { return input.readSlice(length: end + 1).map { [readsAllFieldNames] in MultipartHeaders(block: $0, readsFieldName: readsAllFieldNames) } }
         }
         guard bytes.count <= MultipartParser.headersLimit else { throw .headersTooLong }
         return nil

@@ -1,11 +1,10 @@
 import FoundationEssentials
-import HTTPServer
 import Model
 
 /// Decodes the text of headers that names its own character set.
-enum EncodedText {
+package enum EncodedText {
     /// Decodes bytes in the named character set, or returns `nil` if that is not supported.
-    static func decode(_ bytes: [UInt8], charset: String) -> String? {
+    package static func decode(_ bytes: [UInt8], charset: String) -> String? {
         switch charset.lowercased() {
         case "utf-8", "utf8", "us-ascii", "": String(decoding: bytes, as: UTF8.self)
         case "iso-8859-1", "iso8859-1", "iso_8859-1", "latin1", "windows-1252", "cp1252":
@@ -17,7 +16,7 @@ enum EncodedText {
     /// Decodes a text of the form `=?utf-8?B?w6k=?=` (RFC 2047), in which .NET sends file names.
     ///
     /// Returns `nil` if the text does not consist of such words.
-    static func words(_ text: String) -> MediaParameters.Value? {
+    package static func words(_ text: String) -> MediaParameters.Value? {
         var bytes = [UInt8]()
         var charset = ""
         for word in text.utf8.split(whereSeparator: { $0 == 0x20 || $0 == 0x09 }) {

@@ -1,28 +1,27 @@
 public import Bytes
-import HTTPServer
 import Model
 
 /// The headers of a multipart part that affect an upload.
 public struct MultipartHeaders: Sendable, Equatable {
     /// The file name as sent, with directories; empty for none.
     public var filename = ""
-    /// The name of the form's field, which is read only if there is no file name.
-    private(set) var fieldName = ""
+    /// The name of the form's field, which by default is read only if there is no file name.
+    package private(set) var fieldName = ""
     /// The content type; empty for none.
     public var contentType = ""
     /// The part's `Content-Encoding`.
-    var coding = ContentCoding()
+    package var coding = ContentCoding()
     /// The base64 MD5 the client computed; empty for none.
     public var contentMD5 = ""
     /// Whether the part has an `Idempotency-Key` header, as uploads from a SeaweedFS filer do.
-    var hasIdempotencyKey = false
+    package var hasIdempotencyKey = false
     /// Why the part may not be fit to be stored as a file, if there is a reason.
-    var doubt: Doubt?
+    package var doubt: Doubt?
     private var hasDisposition = false
     private var hasStrayLine = false
 
     /// A property of a part that would make the stored file differ from the client's.
-    enum Doubt: Sendable {
+    package enum Doubt: Sendable {
         /// The data is base64 or the like, which RFC 7578 deprecates.
         case transferEncoding
         /// The name is declared to be in an unsupported character set.
@@ -31,13 +30,13 @@ public struct MultipartHeaders: Sendable, Equatable {
         case guessedName
 
         /// Returns the error for an upload of the part, or `nil` if the doubt is unfounded.
-        func refusal(of request: HTTPRequest) -> MultipartError? {
+        package func refusal(of request: HTTPRequest) -> MultipartError? {
             switch self {
             case .transferEncoding: return .transferEncoding
             case .nameCharset: return .nameCharset
             case .guessedName:
                 let type = request.header("content-type") ?? ""
-                guard UploadHead.isForm(type.utf8.span),
+                guard MultipartParser.isForm(type.utf8.span),
                     let charset = MediaParameters.value(of: "charset", in: type.utf8.span)
                 else { return nil }
                 return EncodedText.decode([], charset: charset) == nil ? .nameCharset : nil
@@ -46,14 +45,14 @@ public struct MultipartHeaders: Sendable, Equatable {
     }
 
     /// Whether these are the headers of a form's part (RFC 7578), rather than lines of a file.
-    var isWellFormed: Bool { hasDisposition && !hasStrayLine }
+    package var isWellFormed: Bool { hasDisposition && !hasStrayLine }
 
     /// Creates empty headers.
     public init() {}
 
     /// Parses header lines that end in LF or CRLF; a line that starts with whitespace continues the
     /// previous line.
-    public init(block: ByteBuffer) {
+    public init(block: ByteBuffer, readsFieldName: Bool = false) {
         let bytes = block.readableBytesUInt8Span
         var start = 0
         while start < bytes.count {
@@ -73,20 +72,20 @@ public struct MultipartHeaders: Sendable, Equatable {
             let value = colon + 1..<(bytes[end - 1] == 0x0d ? end - 1 : end)
             if isFolded || bytes.position(of: 0x0d, in: value) < value.upperBound {
                 let joined = value.map { bytes[$0] }.filter { $0 != 0x0d && $0 != 0x0a }
-                take(name, joined.span)
+                take(name, joined.span, readsFieldName)
             } else {
-                take(name, bytes.extracting(value))
+                take(name, bytes.extracting(value), readsFieldName)
             }
         }
     }
 
-    private mutating func take(_ name: Span<UInt8>, _ line: Span<UInt8>) {
+    private mutating func take(_ name: Span<UInt8>, _ line: Span<UInt8>, _ readsFieldName: Bool) {
         let value = trimmed(line, line.indices)
         if matches(name, name.indices, "content-disposition") {
             hasDisposition = true
             takeName(MediaParameters.find("filename", in: line.extracting(value)))
             if filename.utf8.first == 0x3d { takeName(EncodedText.words(filename)) }
-            if filename.isEmpty {
+            if filename.isEmpty || readsFieldName {
                 fieldName = MediaParameters.value(of: "name", in: line.extracting(value)) ?? ""
             }
         } else if matches(name, name.indices, "content-type") {
@@ -105,7 +104,7 @@ public struct MultipartHeaders: Sendable, Equatable {
     }
 
     /// Sets the file name from the value of a parameter, if there is one.
-    mutating func takeName(_ value: MediaParameters.Value?) {
+    package mutating func takeName(_ value: MediaParameters.Value?) {
         switch value {
         case .text(let name): filename = name
         case .guessed(let name):
@@ -119,5 +118,5 @@ public struct MultipartHeaders: Sendable, Equatable {
 
 extension BidirectionalCollection<UInt8> {
     /// The bytes without leading and trailing spaces and tabs, decoded as UTF-8.
-    var trimmedText: String { String(decoding: trimming(while: \.isBlank), as: UTF8.self) }
+    package var trimmedText: String { String(decoding: trimming(while: \.isBlank), as: UTF8.self) }
 }
