@@ -1,3 +1,5 @@
+import ClusterClient
+import Cluster
 import Allocation
 import BucketMessages
 import Locks
@@ -7,6 +9,9 @@ import ReplicaControl
 
 /// Carries out the requests of S3 gateways on the leader.
 struct BucketRequests {
+    /// The number of volumes in which the leader looks for a bucket's marker.
+    private static let markerProbes = 8
+
     let core: MasterCore
 
     func reply(_ parameters: Parameters) async -> Reply {
@@ -93,13 +98,29 @@ struct BucketRequests {
         guard try read({ try $0.find(bucket, expected: names) }).volume == names else {
             throw BucketError(.failed, "the deletion of a bucket must name its volume")
         }
-        // An assign that was under way may have begun one more volume.
-        while try read({ !$0.topology.catalog.buckets[bucket].data.isEmpty })
-            || core.growth.isGrowing(bucket.dataCollection)
-        {
-            _ = try await core.deleteVolumes(of: bucket.dataCollection)
+        _ = try await core.deleteVolumes(of: bucket.dataCollection)
+        // An assign that was under way may have begun one more volume, and the gateway then asks again.
+        guard try read({ $0.topology.catalog.buckets[bucket].data.isEmpty }),
+            !core.growth.isGrowing(bucket.dataCollection)
+        else {
+            throw BucketError(.unavailable, "bucket \(bucket) is getting a new volume")
         }
         _ = try await core.deleteVolumes(of: bucket.namesCollection)
+    }
+
+    /// Returns the bucket to which a collection belongs, even if new masters have not heard of its names.
+    func owner(of collection: String) async -> BucketName? {
+        guard let bucket = BucketName(collection: collection) else { return nil }
+        if core.newestCatalog.buckets.owner(of: collection) != nil { return bucket }
+        let topology = core.topology
+        for id in topology.volumes(ofCollection: collection).sorted().prefix(Self.markerProbes) {
+            for key in topology.replicaServers[id] ?? ServerList() {
+                let marker = await topology.servers[key]?.peer.stat(
+                    BucketName.markerKey, in: VolumeName(collection: collection, id: id))
+                if case .there? = marker?.file { return bucket }
+            }
+        }
+        return nil
     }
 
     private func assign(_ request: LeaderRequest, in bucket: BucketName) async throws -> LeaderReply

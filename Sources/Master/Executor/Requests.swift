@@ -53,7 +53,7 @@ extension MasterCore {
     ///
     /// Replicas on disconnected servers are deleted when those servers reconnect.
     package func deleteCollection(_ name: String) async throws(PeerError) -> Bool {
-        if let bucket = newestCatalog.buckets.owner(of: name) {
+        if let bucket = await BucketRequests(core: self).owner(of: name) {
             throw PeerError(
                 .refused,
                 "collection \(name) is kept: \(bucket.refusal), as with `aws s3 rb --force s3://\(bucket)`"

@@ -2,14 +2,12 @@ import Access
 import BucketMessages
 import Bytes
 package import HTTPServer
-import Locks
 import Sockets
 
 /// Serves the requests of S3 gateways in other processes, once their caller has been admitted.
 package struct BucketRoute: Sendable {
     /// The most bytes of requests that a server holds at a time.
-    private static let memoryLimit: UInt64 = 512 << 20
-    private static let memory = Mutex<UInt64>(0)
+    private static let memory = MemoryBudget(bytes: 512 << 20)
 
     private let service: VolumeService
 
@@ -32,19 +30,14 @@ package struct BucketRoute: Sendable {
                 exchange, to: request, 401,
                 error: "wrong jwt: the gateway needs this server's security.toml")
         }
-        let hasRoom = Self.memory.withLock { used in
-            guard used + length <= Self.memoryLimit else { return false }
-            used += length
-            return true
-        }
-        guard hasRoom else {
+        guard Self.memory.take(Int(length)) else {
             return fail(exchange, BucketError(.unavailable, "the server is overloaded"))
         }
         exchange.readBody(limit: length) { result in
             let body = try? result.get()
             exchange.loop.spawn {
                 await respond(to: body ?? ByteBuffer(), exchange)
-                Self.memory.withLock { $0 -= length }
+                Self.memory.release(Int(length))
             }
         }
     }
