@@ -126,7 +126,8 @@ let package = Package(
             "Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
-                "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "Platform", "S3", "Sockets",
+                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Model", "Platform", "S3",
+                "Sockets",
             ]),
         library(
             "Commands/Backup",
@@ -283,15 +284,16 @@ let package = Package(
         tests(
             "FuzzTests",
             [
-                "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
+                "Access", "Allocation", "Bytes", "Digests", "Erasure", "Gateway", "HTTPClient",
+                "HTTPServer",
                 "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication",
                 "Shards", "TestSupport", "Volume", "WireMessages",
             ]),
         tests(
             "GatewayTests",
             [
-                "BucketMessages", "BucketStorage", "Bytes", "Gateway", "Model", "Platform",
-                "TestSupport",
+                "BucketMessages", "BucketStorage", "Bytes", "Digests", "Gateway", "HTTPServer",
+                "Model", "Platform", "TestSupport",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),

@@ -31,6 +31,7 @@ func library(
 let package = Package(
     name: "Fuzz",
     targets: [
+        .systemLibrary(name: "CExpat", pkgConfig: "expat"),
         .systemLibrary(name: "CISAL", pkgConfig: "libisal"),
         .systemLibrary(name: "CLMDB", pkgConfig: "lmdb"),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl"),
@@ -94,10 +95,31 @@ let package = Package(
                 "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
                 "Sockets", "WireMessages",
             ]),
+        unreached("Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"]),
+        unreached(
+            "ClusterClient",
+            [
+                "Access", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "PeerCalls",
+                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+            ]),
+        library(
+            "S3",
+            [
+                "Bytes", "CExpat", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model",
+                "Platform", "Sockets",
+            ]),
+        library(
+            "Gateway",
+            [
+                "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
+                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Model", "Platform", "S3",
+                "Sockets",
+            ]),
         .executableTarget(
             name: "Fuzz",
             dependencies: [
-                "Access", "Allocation", "Bytes", "Digests", "Erasure", "HTTPClient", "HTTPServer",
+                "Access", "Allocation", "Bytes", "Digests", "Erasure", "Gateway", "HTTPClient",
+                "HTTPServer",
                 "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Shards",
                 "Volume", "WireMessages",
             ],

@@ -1,10 +1,11 @@
+import HTTPServer
 import BucketMessages
 
 /// An error response, with one of S3's codes.
 struct S3Error: Error, Equatable {
     let status: Int
     let code: String
-    let message: String
+    var message: String
     var headers: [ObjectHeader] = []
 
     init(_ status: Int, _ code: String, _ message: String) {
@@ -12,6 +13,8 @@ struct S3Error: Error, Equatable {
         self.code = code
         self.message = message
     }
+
+    var isOutage: Bool { status >= 500 && status != 501 }
 
     static func invalidArgument(_ message: String) -> S3Error {
         S3Error(400, "InvalidArgument", message)
@@ -24,6 +27,21 @@ struct S3Error: Error, Equatable {
 
     static func notImplemented(_ feature: String) -> S3Error {
         S3Error(501, "NotImplemented", "this gateway does not support \(feature)")
+    }
+
+    static let expired = denied("Request has expired")
+    static let wrongSignatureCode = "SignatureDoesNotMatch"
+
+    /// Says what the gateway saw, but no value that may be a secret.
+    static func wrongSignature(of call: S3Call) -> S3Error {
+        func quoted(_ text: String) -> String {
+            String(decoding: text.utf8.prefix(512), as: UTF8.self).debugDescription
+        }
+        return S3Error(
+            403, wrongSignatureCode,
+            "check the secret key, and that no proxy changes the request: the gateway saw \(call.http.method) for the host "
+                + "\(quoted(call["host"] ?? "")) and the path \(quoted(call.http.path)), with the headers "
+                + quoted(call.sentHeaders.items.map(\.name).joined(separator: " ")))
     }
 
     static let preconditionFailed = S3Error(

@@ -1,9 +1,10 @@
+import Model
+package import Images
 import BucketMessages
 package import Buckets
 package import HTTPServer
 import Locks
 package import Log
-import Platform
 import Sockets
 
 /// Serves S3 requests: it checks each one's signature and permission, and passes it to its handler.
@@ -12,22 +13,21 @@ package final class S3Gateway: RequestHandler {
     private static let cleanupGrace = Duration.seconds(3)
 
     private let cluster: ClusterLink
-    private let cache: BucketCache
+    private let shared: CallContext.Shared
     private let domains: [String]
-    private let logger: Logger
+    private let failures: FailureLog
     private let keys: Mutex<KeyRing>
-    private let memory = TransferMemory()
 
     /// Creates a gateway; a request to a host below one of `domains` names its bucket there.
     package init(
         _ cluster: ClusterLink, _ cache: BucketCache, keys: KeyRing, domains: [String],
-        logger: Logger
+        images: ImageProcessor?, logger: Logger
     ) {
         self.cluster = cluster
-        self.cache = cache
+        shared = CallContext.Shared(cache: cache, images: images)
         self.keys = Mutex(keys)
         self.domains = domains.map { $0.lowercased() }.sorted { $0.count > $1.count }
-        self.logger = logger.countingRepeats()
+        failures = FailureLog(logger)
     }
 
     package func replaceKeys(with new: KeyRing) { keys.withLock { $0 = new } }
@@ -35,52 +35,101 @@ package final class S3Gateway: RequestHandler {
     /// Closes the connections to the cluster, once no more requests arrive.
     package func stop() async {
         let deadline = ContinuousClock.now + Self.cleanupGrace
-        while cache.cleanups > 0, .now < deadline { try? await Task.sleep(for: .milliseconds(10)) }
+        while shared.cache.cleanups > 0, .now < deadline {
+            try? await Task.sleep(for: .milliseconds(10))
+        }
         cluster.close()
     }
 
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
+        let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
         exchange.loop.spawn { [self] in
-            let stream = BodyStream(exchange)
+            let stream = body.here
+            var context: CallContext?
+            var cors: [ObjectHeader] = []
             let response: S3Response
             do {
-                response = try await serve(request, stream, on: exchange.loop)
-            } catch {
-                let error = S3Error(error)
-                if error.status >= 500, error.status != 501 {
-                    logger.warning(
-                        "an S3 request has failed",
-                        metadata: ["code": error.code, "error": error.message])
+                let begun = CallContext(
+                    try S3Call(request, domains: domains), stream, keys.withLock { $0 },
+                    cluster.on(exchange.loop), shared)
+                context = begun
+                if request.hasHeader("origin") || request.method == .options {
+                    cors = try await corsHeaders(begun)
                 }
-                response = .failure(error)
+                response = try await serve(begun)
+            } catch {
+                response = failure(S3Error(error), context, id: exchange.fixRequestID())
             }
             exchange.respond(HTTPStatus(response.status), body: response.body) {
                 for header in response.headers { $0.add(name: header.name, header.value) }
+                for header in cors { $0.add(name: header.name, header.value) }
+                // A cached response without CORS headers would fail a script's later request.
+                if cors.isEmpty { $0.add("Vary", "Origin") }
             }
             stream.release()
         }
     }
 
-    private func serve(_ request: HTTPRequest, _ stream: BodyStream, on loop: Loop) async throws
-        -> S3Response
-    {
-        let call = try S3Call(request, domains: domains)
-        let keys = keys.withLock { $0 }
-        let signature = try Signature(call, keys, now: Int64(WallClock.seconds))
-        let operation = try Operation(call)
+    private func failure(_ error: S3Error, _ context: CallContext?, id: String?) -> S3Response {
+        var error = error
+        failures.note(error)
+        // The text names the cluster's servers, which are no business of a stranger.
+        if error.isOutage, context?.signer == nil {
+            error.message = "the gateway's log has the reason"
+        }
+        return .failure(error, of: context?.call, id: id)
+    }
+
+    /// Returns the headers that a browser needs, also on an error, or throws for a refused preflight.
+    private func corsHeaders(_ context: CallContext) async throws -> [ObjectHeader] {
+        let call = context.call
+        let isPreflight = call.http.method == .options
+        guard
+            !isPreflight || (call["origin"] != nil && call["access-control-request-method"] != nil)
+        else {
+            throw S3Error(
+                400, "BadRequest", "a preflight needs Origin and Access-Control-Request-Method")
+        }
+        if let bucket = call.bucket,
+            let headers = try await context.settings(of: bucket).cors?.headers(for: call)
+        {
+            return headers + [CORSRules.vary]
+        }
+        guard isPreflight else { return [] }
+        throw S3Error(
+            403, "AccessForbidden",
+            "no CORS rule of the bucket allows this origin, method and headers")
+    }
+
+    private func serve(_ context: CallContext) async throws -> S3Response {
+        let request = context.call.http
+        let operation = try Operation(context.call)
+        switch (operation, context.call.bucket) {
+        // The signature in a preflight's URL is that of the request which follows.
+        case (.preflight, _): return S3Response()
+        case (.postObject, let bucket?): try await context.authenticateForm(for: bucket)
+        default: try context.authenticate()
+        }
         // SeaweedFS's gateway has the same health checks.
-        if signature == nil, [.listObjects, .headBucket].contains(operation), !request.hasQuery,
-            ["/healthz", "/status"].contains(request.path)
+        if context.signer == nil, [.listObjects, .headBucket].contains(operation),
+            !request.hasQuery, ["/healthz", "/status"].contains(request.path)
         {
             return S3Response()
         }
-        let identity = signature?.identity ?? keys.anonymous
-        try identity.authorize(operation, call)
-        return try await perform(
-            operation,
-            CallContext(
-                call: call, identity: identity, signature: signature, stream: stream,
-                memory: TransferMemory.Share(of: memory), cluster: cluster.on(loop), cache: cache))
+        let call = context.call
+        do {
+            try context.identity.authorize(operation, call)
+        } catch {
+            // Only a call that its key does not allow has to wait for a policy.
+            let isReading = request.method == .get || request.method == .head
+            guard let read = isReading ? call.bucket : try call.copySource()?.bucket else {
+                throw error
+            }
+            try context.identity.authorize(
+                operation, call, everyone: await context.settings(of: read).everyone)
+        }
+        try Operation.checkFeatures(of: call)
+        return try await perform(operation, context)
     }
 
     private func perform(_ operation: Operation, _ context: CallContext) async throws -> S3Response
@@ -94,18 +143,27 @@ package final class S3Gateway: RequestHandler {
             ObjectCalls(context: context, object: BucketObject(context.call.name, in: bucket))
         }
         var uploads: UploadCalls { UploadCalls(context: context, object: objects.object) }
+        var settings: SettingCalls { SettingCalls(context: context, bucket: bucket) }
+        if let acl = context.call["x-amz-acl"], !acl.isEmpty {
+            try await settings.require(acl: acl)
+        }
         return switch operation {
-        case .listBuckets: preconditionFailure("the list of buckets names none")
+        case .listBuckets, .preflight: preconditionFailure("the call has been answered")
         case .createBucket: try await buckets.create()
         case .headBucket: try await buckets.head()
         case .deleteBucket: try await buckets.delete()
-        case .getSetting: try await buckets.setting()
+        case .getDefault, .getObjectDefault: try await settings.getDefault()
+        case .getSetting: try await settings.get()
+        case .putSetting: try await settings.put()
+        case .deleteSetting: try await settings.delete()
+        case .getACL: try await settings.getACL()
+        case .putACL: try await settings.putACL()
         case .deleteObjects: try await buckets.deleteObjects()
         case .listObjects: try await listings.objects()
         case .listVersions: try await listings.versions()
         case .listUploads: try await listings.uploads()
-        case .getObject: try await objects.get()
-        case .getTags: try await objects.tags()
+        case .getObject: try await ReadCall(context: context, object: objects.object).get()
+        case .postObject: try await objects.post()
         case .putObject: try await objects.put()
         case .deleteObject: try await objects.delete()
         case .beginUpload: try await uploads.begin()

@@ -1,3 +1,4 @@
+import Model
 import BucketMessages
 import HTTPServer
 
@@ -20,23 +21,28 @@ struct S3Response {
     static func stored(_ record: NameRecord) -> S3Response {
         S3Response(
             headers: [ObjectHeader("ETag", record.etag.quoted)]
-                + record.headers.filter(\.isChecksum))
+                + (record.checksum?.headers ?? []))
     }
 
     static func copied(_ record: NameRecord, _ root: StaticString) -> S3Response {
         document(root) {
             $0.add("LastModified", time: record.modified)
             $0.add(record.etag)
+            record.checksum?.write(to: &$0)
         }
     }
 
-    static func failure(_ error: S3Error) -> S3Response {
+    static func failure(_ error: S3Error, of call: S3Call?, id: String?) -> S3Response {
         var response = document("Error", hasNamespace: false) {
             $0.add("Code", error.code)
             $0.add("Message", error.message)
+            $0.add("BucketName", call?.bucket)
+            if let name = call?.name, !name.isEmpty { $0.add("Key", readable: name) }
+            $0.add("RequestId", id)
         }
         response.status = error.status
         response.headers += error.headers
+        if error.status == 503 { response.headers.append(ObjectHeader("Retry-After", "1")) }
         return response
     }
 }

@@ -1,9 +1,13 @@
+import S3
 import BucketMessages
 import Bytes
 import Model
 
 /// Writes one of S3's response documents.
 struct XMLWriter {
+    /// The one account that owns everything.
+    static let owner = "weed"
+
     private var buffer = ByteBuffer(capacity: 1024)
     /// Whether names are percent-encoded, by which a client can list those that XML cannot hold.
     var encodesNames = false
@@ -31,7 +35,7 @@ struct XMLWriter {
         tag("</", name)
     }
 
-    mutating func text(_ text: some Collection<UInt8>) {
+    mutating func text(_ text: [UInt8]) {
         func isSpecial(_ byte: UInt8) -> Bool {
             byte < 0x20 || byte == UInt8(ascii: "&") || byte == UInt8(ascii: "<")
                 || byte == UInt8(ascii: ">")
@@ -50,15 +54,43 @@ struct XMLWriter {
 
     /// Adds an element, unless its value is `nil`.
     mutating func add(_ name: StaticString, _ value: (some CustomStringConvertible)?) {
-        if let value { group(name) { $0.text(value.description.utf8) } }
+        if let value { group(name) { $0.text(Array(value.description.utf8)) } }
+    }
+
+    mutating func add(_ name: StaticString, number: UInt64) {
+        group(name) { $0.buffer.writeString(String(number)) }
+    }
+
+    mutating func add(markup: StaticString) { buffer.writeStaticString(markup) }
+
+    /// Adds a name that the client knows, and encodes it if it would make the document unreadable.
+    mutating func add(_ element: StaticString, readable name: [UInt8]) {
+        let isPlain = String(decoding: name, as: UTF8.self).unicodeScalars.allSatisfy {
+            $0.value >= 0x20 && $0.value | 1 != 0xffff
+        }
+        group(element) { $0.text(isPlain ? name : Array(PercentEncoding.path(name).utf8)) }
+    }
+
+    /// Adds an element of a client's document, whose names have been checked.
+    mutating func add(_ element: XMLTree) {
+        buffer.writeString("<\(element.name)>")
+        if element.children.isEmpty { text(element.bytes) }
+        for child in element.children { add(child) }
+        buffer.writeString("</\(element.name)>")
     }
 
     mutating func add(_ element: StaticString, name: [UInt8]) {
-        guard encodesNames else { return group(element) { $0.text(name) } }
+        guard encodesNames, !name.allSatisfy(\.isPlainInPath) else {
+            return group(element) { $0.text(name) }
+        }
         add(element, PercentEncoding.path(name))
     }
 
-    mutating func add(_ etag: ETag) { add("ETag", etag.quoted) }
+    mutating func add(_ etag: ETag) {
+        add(markup: "<ETag>\"")
+        buffer.writeString(etag.description)
+        add(markup: "\"</ETag>")
+    }
 
     /// Adds a time in Unix milliseconds, cut to the second so that it equals `Last-Modified`.
     mutating func add(_ name: StaticString, time: UInt64) {
@@ -79,12 +111,13 @@ struct XMLWriter {
         tag("</", name)
     }
 
-    /// Adds the one account that owns everything.
     mutating func addOwner(_ name: StaticString = "Owner") {
-        group(name) {
-            $0.add("ID", "weed")
-            $0.add("DisplayName", "weed")
-        }
+        group(name) { $0.addOwnerFields() }
+    }
+
+    mutating func addOwnerFields() {
+        group("ID") { $0.buffer.writeString(Self.owner) }
+        group("DisplayName") { $0.buffer.writeString(Self.owner) }
     }
 }
 
@@ -94,6 +127,11 @@ extension ETag {
 
 extension PercentEncoding {
     static func path(_ bytes: [UInt8]) -> String {
-        encode(bytes) { $0.isUnreserved || $0 == UInt8(ascii: "/") }
+        bytes.allSatisfy(\.isPlainInPath)
+            ? String(decoding: bytes, as: UTF8.self) : encode(bytes, keeping: \.isPlainInPath)
     }
+}
+
+extension UInt8 {
+    fileprivate var isPlainInPath: Bool { isUnreserved || self == UInt8(ascii: "/") }
 }

@@ -5,14 +5,9 @@ It prints the processor time of each request at a hundredth of the objects and a
 change of a name has taken during each event. The bucket has two replicas. It needs wrk, and WEED_BINARY.
 """
 
-import ctypes
-import functools
-import hashlib
-import itertools
 import os
 import re
 import shutil
-import struct
 import subprocess
 import sys
 import threading
@@ -23,6 +18,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
+from bucket_files import write_bucket
 from cells import check
 from harness import say
 from local_cluster import run_scenarios
@@ -79,25 +75,6 @@ def page(s3, first):
     """Checks the page that begins with this object."""
     body = s3.get("many", query={"list-type": 2, "prefix": "0", "start-after": f"{first - 1:09}"})
     check(re.findall(rb"<Key>(\d+)", body) == [b"%09d" % number for number in range(first, min(COUNT, first + 1000))], f"the page at {first} is wrong")
-
-
-def write_bucket(directory, count):
-    """Writes the data files of a vacuumed bucket, as docs/reference/format.md describes them, many times faster than puts would."""
-    crc = ctypes.CDLL("libisal.so.2").crc32_iscsi
-    clock = itertools.count(now := time.time_ns() - 10**10)
-
-    def needle(key, data):
-        body = struct.pack(">IQII", 0x73336E6D, key, len(data) + 5, len(data)) + data + struct.pack(">xIQ", ~crc(data, len(data), -1) & 0xFFFFFFFF, next(clock))
-        return body + bytes(8 - len(body) % 8)
-    digest = functools.reduce(lambda value, byte: (value ^ byte) * 0x100000001B3 % 2**64, b"many", 0xCBF29CE484222325)
-    with open(directory / f"s3names_many_{digest >> 32 | 1 << 31:x}_1.dat", "wb") as names, open(directory / "s3_many_2.dat", "wb") as chunks:
-        for file in names, chunks:
-            file.write(b"\3\1" + bytes(6) + needle(0, struct.pack(">BBQQ19x", 1, 4, 1, now // 10**6)))
-        chunks.writelines(needle(number + 1, b"%32d" % number) for number in range(count))
-        for entry in sorted((int.from_bytes(hashlib.sha256(b"%09d" % number).digest()[:8], "big") | 3 << 62) << 32 | number for number in range(count)):
-            key, number = divmod(entry, 2**32)
-            names.write(needle(key, struct.pack(">BxQQH9sxH16s6xIIQIIBH4x", 1, key, now // 10**6, 9, b"%09d" % number, 16, hashlib.md5(b"%32d" % number).digest(),
-                                                1, 2, number + 1, 0x73336E6D, 32, 21, 1)))
 
 
 def fill(lab, count):

@@ -38,34 +38,14 @@ from harness import LOOPBACK, say
 from ledger import pasted, printed_commands
 from local_cluster import Node, run_scenarios
 from remedy_table import follows
-from s3_client import S3, GatewayCluster, sha256
+from s3_client import AWS_VARIABLES, S3, GatewayCluster, completion, sha256
 
 MIB = 1 << 20
 FIXTURE = ROOT / "Tests/Fixtures/buckets/bucket.tar.gz"
 
 
-def begin(lab, servers=1, masters=1, flags=()):
-    lab.start(servers, masters, ["-defaultReplication=001"] * (servers > 1))
-    s3 = S3(lab.gateway(*flags).port)
-    s3.put("pics")
-    return s3
-
-
-def upload(s3, path, *parts):
-    """Uploads parts, and returns the query and the body of their completion."""
-    query = {"uploadId": s3.expect(200, "POST", path, query={"uploads": ""}).all("UploadId")[0]}
-    for number, part in enumerate(parts, 1):
-        s3.put(path, part, query=query | {"partNumber": number})
-    return query, completion(*parts)
-
-
-def completion(*parts):
-    listed = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>{hashlib.md5(part).hexdigest()}</ETag></Part>" for number, part in enumerate(parts, 1))
-    return f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
-
-
 def objects(lab, random):
-    s3 = begin(lab, flags=["-domainName=s3.test"])
+    s3 = lab.begin(flags=["-domainName=s3.test"])
     names = ["a/b", "a//b", "a/", "a/../b", "a+b c%20", "\x01\n<&>", "\u00e9", "e\u0301", *("x" * size for size in (478, 479, 480, 959, 960, 1024)), "x" * 479 + "/y"]
     for name in names:
         s3.put(f"pics/{name}", name.encode())
@@ -79,7 +59,7 @@ def objects(lab, random):
     s3.expect("BucketNotEmpty", "DELETE", "pics")
 
     first, last = random.randbytes(5 * MIB + 1), random.randbytes(1000)
-    query, document = upload(s3, "pics/large", first, last)
+    query, document = s3.upload("pics/large", first, last)
     check(s3.expect(200, "GET", "pics", query={"uploads": ""}).all("Upload", "Key") == ["large"], "the upload is not listed")
     s3.expect("InvalidPart", "POST", "pics/large", completion(first, b"other"), query)
     for _ in range(2):
@@ -93,7 +73,7 @@ def objects(lab, random):
     lab.stored_bytes()
     reply = s3.expect(200, "GET", "pics/copy")
     check(reply.body == first + last and reply.headers["x-amz-meta-a"] == "b", "the copy has changed")
-    query, document = upload(s3, "pics/small", last, last)
+    query, document = s3.upload("pics/small", last, last)
     s3.expect("EntityTooSmall", "POST", "pics/small", document, query)
 
     other = S3(lab.gateway().port)
@@ -110,7 +90,7 @@ def objects(lab, random):
 
 
 def bodies(lab, random):
-    s3, data = begin(lab), b"123456789"
+    s3, data = lab.begin(), b"123456789"
     sums = {"crc32": bytes.fromhex("cbf43926"), "crc32c": bytes.fromhex("e3069283"), "crc64nvme": bytes.fromhex("ae8b14860a799888"),
             "sha1": hashlib.sha1(data).digest(), "sha256": hashlib.sha256(data).digest()}
     for name, digest in sums.items():
@@ -157,7 +137,7 @@ def keys(lab, _):
     actions = {"reader": ["Read:pics"], "writer": ["Write:pics"], "lister": ["List"], "folder": ["Read:pics/a/*", "Write:pics/a/*", "List:pics/a/*"],
                "owner": ["Admin:pi*"], "stranger": ["Admin:pic", "Admin:pics2"]}
     lab.keys(**actions)
-    s3, part = begin(lab), {"uploadId": "0" * 32}
+    s3, part = lab.begin(), {"uploadId": "0" * 32}
     s3.put("pics/kept")
     calls = [("PUT", "pics", {}, ""), ("DELETE", "pics", {}, ""), ("HEAD", "pics", {}, "reader writer lister folder"),
              ("GET", "pics", {}, "lister"), ("GET", "pics", {"query": {"prefix": "a/"}}, "lister folder"), ("GET", "pics", {"query": {"uploads": ""}}, "lister"),
@@ -216,10 +196,18 @@ def isolation(lab, _):
     lab.stored_bytes()
     check(s3.get("pics/a") == b"private", "the object has changed")
 
+    # New masters that have not heard of the names still leave the data alone.
+    if lab.members(names) == [holder]:
+        lab.run("volume move", f"-from={holder.address}", names)
+    master = lab.leader()
+    other.kill(), master.kill(), shutil.rmtree(master.directory), master.start()
+    lab.wait("the data volume", lambda: lab.volumes("s3_pics"))
+    check(lab.request(master.port, "/col/delete?collection=s3_pics").status == 406, "new masters delete a bucket's data")
+
 
 @follows("bucket sweep -force")
 def outage(lab, random):
-    s3 = begin(lab, servers=3)
+    s3 = lab.begin(servers=3)
     for number in range(110):
         s3.put(f"pics/{number}", random.randbytes(5000))
     lab.stop(server := lab.members(lab.volumes("s3_pics")[0])[0])
@@ -287,7 +275,7 @@ def startup(lab, _):
 
 
 def restored(lab, _):
-    s3 = begin(lab)
+    s3 = lab.begin()
     s3.put("pics/damaged-name", b"a"), s3.put("pics/b", b"damaged-chunk"), s3.put("pics/c", b"old")
     lab.run("backup -dir=backup")
     s3.put("pics/c", b"new")
@@ -310,8 +298,8 @@ def stored(lab, _):
     if os.environ.get("S3_WRITE_FIXTURE"):
         node, s3 = alone(lab)
         s3.put("pics"), s3.put("pics/small", b"small", headers={"x-amz-meta-a": "b"}), s3.put("pics/empty")
-        query, document = upload(s3, "pics/large", *parts)
-        s3.expect(200, "POST", "pics/large", document, query), upload(s3, "pics/open", b"open"), s3.names("pics")
+        query, document = s3.upload("pics/large", *parts)
+        s3.expect(200, "POST", "pics/large", document, query), s3.upload("pics/open", b"open"), s3.names("pics")
         node.terminate()
         with tarfile.open(FIXTURE, "w:gz") as archive:
             for path in [*node.directory.glob("s3*.dat"), *node.directory.glob("s3*.by-name")]:
@@ -327,14 +315,13 @@ def stored(lab, _):
 
 
 def kills(lab, random):
-    begin(lab, servers=3, masters=3)
+    lab.begin(servers=3, masters=3)
     gateways = [lab.nodes[-1], lab.gateway()]
     shutil.copytree(sysconfig.get_path("stdlib"), lab.base / "tree", ignore_dangling_symlinks=True, ignore=shutil.ignore_patterns("__pycache__", "site-packages"))
     with open(lab.base / "tree/large", "wb") as file:
         for _ in range(int(os.environ.get("S3_MEGABYTES", 500))):
             file.write(random.randbytes(MIB // 16 + 1) * 16)
-    variables = os.environ | {"AWS_ACCESS_KEY_ID": "admin", "AWS_SECRET_ACCESS_KEY": "admin-secret", "AWS_DEFAULT_REGION": "us-east-1",
-                              "AWS_EC2_METADATA_DISABLED": "true", "AWS_MAX_ATTEMPTS": "12"}
+    variables = os.environ | AWS_VARIABLES | {"AWS_MAX_ATTEMPTS": "12"}
     turns = itertools.cycle([lab.servers[0], gateways[0], None, lab.servers[1], gateways[1], lab.servers[2]])
 
     def aws(gateway, *words):

@@ -184,6 +184,7 @@ def full() -> list[Step]:
             "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
             "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,stored",
+            "s3-protocol": "Tests/System/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {

@@ -1,3 +1,5 @@
+import Locks
+package import Platform
 package import BucketMessages
 import Bytes
 import Model
@@ -17,18 +19,23 @@ package final class BucketHost: Sendable {
     private static let scanBytes: UInt64 = 2 << 20
     /// The number of deletes of one request that share a sync.
     private static let deleteWindow = 64
+    private static let markerLifetime = Duration.milliseconds(20)
 
     package let indexes: OrderedIndexes
     private let replicas: ReplicaHost
     private let environment: any ReplicaEnvironment
+    private let trustedTime: @Sendable () -> TrustedTime
+    /// The volumes whose marker was found, and until when that spares their requests a read.
+    private let marked = Mutex((volumes: Set<VolumeID>(), until: Duration.zero))
 
     /// Creates a host; `spawn` starts work that outlives a request.
     package init(
         _ replicas: ReplicaHost, _ environment: any ReplicaEnvironment,
-        spawn: @escaping OrderedIndexes.Spawn
+        trustedTime: @escaping @Sendable () -> TrustedTime, spawn: @escaping OrderedIndexes.Spawn
     ) {
         self.replicas = replicas
         self.environment = environment
+        self.trustedTime = trustedTime
         indexes = OrderedIndexes(environment, spawn: spawn)
     }
 
@@ -39,7 +46,10 @@ package final class BucketHost: Sendable {
             volume.holdsNames == request.operation.isForNames
         else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
         do {
-            if volume.holdsNames { try await requireNames(for: request, in: volume) }
+            if volume.holdsNames {
+                try requireCurrent(volume)
+                if !isKnownAsMarked(volume) { try await requireNames(for: request, in: volume) }
+            }
             return try await perform(request.operation, in: volume, submit)
         } catch {
             throw BucketError(error)
@@ -55,6 +65,14 @@ package final class BucketHost: Sendable {
         switch operation {
         case .read(let key):
             if let record = try await record(key, in: volume) { reply.records = [record] }
+        case .readOlder(let key, let seconds):
+            reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
+                guard let needle = try volume.record(key),
+                    now.latest(needle.appendedAtNanoseconds / 1_000_000_000) + UInt64(seconds)
+                        < now.seconds
+                else { return [] }
+                return [try NameRecord(stored: needle)]
+            }
         case .change(let key, let expected, let new):
             let change = BucketChange(record: key, in: volume.id, expected: expected, new: new)
             try await apply(change, to: volume, submit)
@@ -63,7 +81,7 @@ package final class BucketHost: Sendable {
             reply = try await indexes.list(query, in: volume)
             try requireCurrent(volume)
         case .writeFile(let key, let cookie, let bytes):
-            try await mark(volume, submit)
+            if !isKnownAsMarked(volume) { try await mark(volume, submit) }
             let id = FileID(volume: volume.id, key: key, cookie: cookie)
             try await apply(BucketChange(file: id, bytes), to: volume, submit)
         case .readFile(let key, let cookie, let offset, let count):
@@ -103,7 +121,6 @@ package final class BucketHost: Sendable {
 
     /// Throws unless a name that the replica lacks does not exist.
     private func requireNames(for request: HostRequest, in volume: Volume) async throws {
-        try requireCurrent(volume)
         if try await isMarked(volume) { return }
         switch request.operation {
         case .read(RecordKey.descriptor), .change(RecordKey.descriptor, _, _):
@@ -119,9 +136,22 @@ package final class BucketHost: Sendable {
         }
     }
 
+    private func isKnownAsMarked(_ volume: Volume) -> Bool {
+        let now = environment.now
+        let isKnown = marked.withLock { marked in
+            if now >= marked.until { marked = ([], now + Self.markerLifetime) }
+            return marked.volumes.contains(volume.id)
+        }
+        if isKnown { return true }
+        guard volume.cachedFile(BucketName.markerKey, cookie: RecordKey.cookie) != nil else {
+            return false
+        }
+        marked.withLock { _ = $0.volumes.insert(volume.id) }
+        return true
+    }
+
     private func isMarked(_ volume: Volume) async throws -> Bool {
-        if volume.cachedFile(BucketName.markerKey, cookie: RecordKey.cookie) != nil { return true }
-        return try await environment.run(in: volume) { try volume.isLive(BucketName.markerKey) }
+        try await environment.run(in: volume) { try volume.isLive(BucketName.markerKey) }
     }
 
     private func record(_ key: NeedleKey, in volume: Volume) async throws -> NameRecord? {

@@ -5,8 +5,9 @@ import Model
 
 /// The bytes of a new object or part.
 package protocol ObjectSource: AnyObject {
+    /// The number of bytes, or their limit if the client has not announced it.
     var length: UInt64 { get }
-    /// Returns exactly the next `count` bytes.
+    /// Returns the next `count` bytes, and fewer only at the end.
     func read(_ count: Int) async throws -> ByteBuffer
     /// Throws unless the bytes were the intended ones, and returns their checksums as headers.
     func verify(md5: [UInt8]) async throws -> [ObjectHeader]
@@ -50,22 +51,27 @@ struct ChunkWriter {
     {
         let digest = RunningDigest(.md5)
         var left = source.length
-        while left > chunkSize {
-            let chunk = try await source.read(Int(chunkSize))
+        var last = ByteBuffer()
+        while left > 0 {
+            let chunk = try await source.read(Int(min(left, chunkSize)))
             digest.update(chunk.readableBytesSpan)
+            guard left > chunkSize, chunk.readableBytes == chunkSize else {
+                last = chunk
+                break
+            }
             try await append(chunk, of: left)
             left -= chunkSize
         }
-        let last = try await source.read(Int(left))
-        digest.update(last.readableBytesSpan)
         let md5 = digest.finish()
         let checksums = try await source.verify(md5: md5)
-        if left > 0 { try await append(last, of: left) }
+        let rest = UInt64(last.readableBytes)
+        if rest > 0 { try await append(last, of: rest) }
         var record = bucket.environment.newRecord(kind)
         record.etag = ETag(md5: md5)
         record.headers = checksums
         record.extents = extents.filter { $0.size > 0 }
-        precondition(record.size == source.length, "the extents hold the whole object")
+        precondition(
+            record.size == source.length - left + rest, "the extents hold the whole object")
         return record
     }
 

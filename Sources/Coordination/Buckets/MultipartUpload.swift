@@ -55,6 +55,11 @@ package struct MultipartUpload: Sendable {
         return record
     }
 
+    /// Returns the headers with which an open upload began.
+    package func headers() async throws -> [ObjectHeader] {
+        try requireOpen(await bucket.records.read(key)).headers
+    }
+
     /// Stores a part; it keeps the chunks of one that it replaces, which a completion may be using.
     package func put(part number: Int, _ source: any ObjectSource) async throws -> NameRecord {
         precondition(Self.partNumbers.contains(number), "the part's key lies in its upload's range")
@@ -89,13 +94,21 @@ package struct MultipartUpload: Sendable {
     }
 
     /// Makes an object of the parts with these ascending numbers, each of which `isWanted` must accept.
-    package func complete(_ numbers: [Int], isWanted: (Part) -> Bool, if condition: ObjectCondition)
+    ///
+    /// `headers` makes the object's headers of the upload's, and may refuse the parts.
+    package func complete(
+        _ numbers: [Int], isWanted: (Part) -> Bool,
+        headers: ([ObjectHeader], [NameRecord]) throws -> [ObjectHeader] = { headers, _ in headers
+        }, if condition: ObjectCondition
+    )
         async throws -> NameRecord
     {
         let upload = try await bucket.records.read(key)
         guard let open = try? requireOpen(upload) else { return try await earlierResult() }
-        var record = try assemble(numbers, from: await storedParts().filter(isWanted))
-        record.headers = open.headers
+        let wanted = Set(numbers)
+        let parts = try await storedParts().filter { wanted.contains($0.number) && isWanted($0) }
+        var record = try assemble(numbers, from: parts)
+        record.headers = try headers(open.headers, parts.map(\.record))
         let seen = try await object.check(condition)
         // An abort would delete the chunks, so the upload must be closed before the object has them.
         let closed = newRecord(.closedUpload)

@@ -14,7 +14,7 @@ package final class ObjectReader: ObjectSource {
     private var fetched = ByteBuffer()
 
     /// Fetches the first chunk, so that most failures come before the response has begun.
-    init(_ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket) async throws {
+    package init(_ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket) async throws {
         precondition(range.upperBound <= record.size, "the range lies within the object")
         self.record = record
         self.range = range

@@ -58,7 +58,9 @@ struct Identity: Sendable {
     }
 
     /// Throws unless the identity may make a call; a batch delete also checks each of its names.
-    func authorize(_ operation: Operation, _ request: S3Call) throws {
+    ///
+    /// `everyone` has the grants of the policy of the bucket that the call reads.
+    func authorize(_ operation: Operation, _ request: S3Call, everyone: Identity = .nobody) throws {
         guard let bucket = request.bucket else {
             guard !grants.isEmpty else {
                 throw S3Error.denied("\(name) has no action in the gateway's key file")
@@ -66,18 +68,25 @@ struct Identity: Sendable {
             return
         }
         switch operation {
-        case .listBuckets, .headBucket, .getSetting:
-            guard knows(bucket) else { throw refusal(.read, bucket) }
+        case .preflight: break
+        case .listObjects where everyone.may(.list, bucket): break
+        case .getObject where everyone.may(.read, bucket, request.name): break
+        case .listBuckets, .headBucket, .getDefault:
+            guard knows(bucket) || everyone.knows(bucket) else { throw refusal(.read, bucket) }
         case .deleteObjects:
             guard knows(bucket, by: .write) else { throw refusal(.write, bucket) }
-        case .createBucket, .deleteBucket: try require(.admin, bucket)
+        case .createBucket, .deleteBucket, .getSetting, .putSetting, .deleteSetting:
+            try require(.admin, bucket)
         case .listObjects, .listVersions, .listUploads:
             try require(.list, bucket, request.bytes("prefix"))
-        case .getObject, .getTags: try require(.read, bucket, request.name)
-        case .putObject, .deleteObject, .beginUpload, .putPart, .listParts, .completeUpload,
+        case .getObject, .getObjectDefault, .getACL: try require(.read, bucket, request.name)
+        case .putObject, .postObject, .putACL, .deleteObject, .beginUpload, .putPart, .listParts,
+            .completeUpload,
             .abortUpload:
             try require(.write, bucket, request.name)
-            if let source = try request.copySource() {
+            if let source = try request.copySource(),
+                !everyone.may(.read, source.bucket, source.name)
+            {
                 try require(.read, source.bucket, source.name)
             }
         }

@@ -1,3 +1,4 @@
+import Digests
 import FoundationEssentials
 import Locks
 import Model
@@ -9,6 +10,11 @@ package final class KeyRing: Sendable, CustomReflectable {
     package struct Invalid: Error, CustomStringConvertible {
         package let description: String
     }
+
+    typealias Signer = (identity: Identity, key: SigningKey)
+
+    private static let derivedLimit = 4096
+    private static let regionLimit = 128
 
     private struct File: Decodable {
         struct Entry: Decodable {
@@ -31,8 +37,8 @@ package final class KeyRing: Sendable, CustomReflectable {
     }
 
     private let keys: [String: (secret: String, identity: Identity)]
-    /// The signing key that each access key has used last, which takes four HMACs to derive.
-    private let derived = Mutex<[String: SigningKey]>([:])
+    /// The signers of recent credentials, whose keys take four HMACs to derive.
+    private let derived = Mutex<[String: Signer]>([:])
     /// What a request without a signature may do.
     let anonymous: Identity
 
@@ -107,18 +113,39 @@ package final class KeyRing: Sendable, CustomReflectable {
     /// Keeps interpolation and `dump` from printing the keys.
     package var customMirror: Mirror { Mirror(self, children: [:]) }
 
-    func find(_ accessKey: String, day: String, region: String) -> (
-        identity: Identity, key: SigningKey
-    )? {
-        guard let (secret, identity) = keys[accessKey] else { return nil }
-        if let key = derived.withLock({ $0[accessKey] }),
-            key.scope.utf8.starts(with: "\(day)/\(region)/".utf8)
-        {
-            return (identity, key)
+    private func entry(_ accessKey: String) throws -> (secret: String, identity: Identity) {
+        guard let entry = keys[accessKey] else {
+            throw S3Error(
+                403, "InvalidAccessKeyId", "the access key is not in the gateway's key file")
         }
-        let key = SigningKey(secret: secret, day: day, region: region)
-        derived.withLock { $0[accessKey] = key }
-        return (identity, key)
+        return entry
+    }
+
+    /// Returns the signer for a credential of Signature Version 4, or `nil` if that is malformed.
+    func signer(of credential: [UInt8]) throws -> Signer? {
+        let text = String(decoding: credential, as: UTF8.self)
+        if let known = derived.withLock({ $0[text] }) { return known }
+        let parts = text.split(separator: "/", maxSplits: 32, omittingEmptySubsequences: false)
+        let scope = parts.suffix(4).map(String.init)
+        guard parts.count >= 5, scope[2...] == ["s3", "aws4_request"], scope[0].utf8.count == 8,
+            scope[1].utf8.count <= Self.regionLimit
+        else { return nil }
+        let (secret, identity) = try entry(parts.dropLast(4).joined(separator: "/"))
+        let signer = (identity, SigningKey(secret: secret, day: scope[0], region: scope[1]))
+        derived.withLock { derived in
+            if derived.count >= Self.derivedLimit { derived = [:] }
+            derived[text] = signer
+        }
+        return signer
+    }
+
+    /// Returns the owner of a key if `signature` is its Signature Version 2 of `text`.
+    func owner(of accessKey: String, ifSigned text: String, as signature: String) throws
+        -> Identity?
+    {
+        let (secret, identity) = try entry(accessKey)
+        let code = HashFunction.sha1.code(for: Array(text.utf8), key: Array(secret.utf8))
+        return areEqual(Array(Base64.encode(code).utf8), Array(signature.utf8)) ? identity : nil
     }
 
     /// Returns a key file with one fresh key, which may do everything.

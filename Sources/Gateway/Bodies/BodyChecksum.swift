@@ -22,10 +22,24 @@ struct BodyChecksum {
             }
         }
 
+        /// The reversed polynomial of a CRC.
+        var polynomial: UInt64? {
+            switch self {
+            case .crc32: 0xedb8_8320
+            case .crc32c: 0x82f6_3b78
+            case .crc64nvme: 0x9a6c_9329_ac4b_c9b5
+            case .sha1, .sha256: nil
+            }
+        }
+
         /// Returns the algorithm of the checksum in a request's headers or trailer, if it has one.
         init?(_ call: S3Call) throws {
+            guard
+                call.headers.items.contains(where: { $0.name.hasPrefix(Self.headerPrefix) })
+                    || call["x-amz-trailer"] != nil
+            else { return nil }
             let names =
-                (Array(call.headers.keys)
+                (call.headers.items.map(\.name)
                 + (call["x-amz-trailer"]?.listItems ?? []).map { $0.lowercased() })
                 .filter { $0.hasPrefix(Self.headerPrefix) }.map {
                     String($0.dropFirst(Self.headerPrefix.count))
@@ -35,7 +49,11 @@ struct BodyChecksum {
             guard Set(names).count == 1 else {
                 throw S3Error.invalidRequest("a request can have one x-amz-checksum")
             }
-            guard let known = Self(rawValue: name) else {
+            try self.init(named: name)
+        }
+
+        init(named name: String) throws {
+            guard let known = Self(rawValue: name.lowercased()) else {
                 throw S3Error.notImplemented("the checksum \(name.debugDescription)")
             }
             self = known
@@ -45,7 +63,7 @@ struct BodyChecksum {
     /// The effect on CRC-64/NVME of each byte, followed by 0 to 7 others; Debian's ISA-L lacks this CRC.
     private static let table: [UInt64] = (0..<2048).map { (index: Int) in
         var crc = UInt64(index % 256)
-        let polynomial: UInt64 = 0x9a6c_9329_ac4b_c9b5
+        let polynomial = Algorithm.crc64nvme.polynomial ?? 0
         for _ in 0..<8 + index / 256 * 8 {
             crc = (crc >> 1) ^ (crc.isMultiple(of: 2) ? 0 : polynomial)
         }
@@ -90,6 +108,30 @@ struct BodyChecksum {
             crc = crc >> 8 ^ table[Int((crc ^ UInt64(byte)) & 255)]
         }
         return ~crc
+    }
+
+    /// Continues a CRC as if `count` bytes followed whose own CRC is `next`.
+    mutating func append(crc next: [UInt8], count: UInt64) {
+        guard let polynomial = algorithm.polynomial else {
+            preconditionFailure("only CRCs can be combined")
+        }
+        // In reversed form, the top bit is the polynomial 1, and a shift to the right multiplies by x.
+        let one: UInt64 = 1 << (63 - polynomial.leadingZeroBitCount)
+        func product(_ first: UInt64, _ second: UInt64) -> UInt64 {
+            var sum: UInt64 = 0
+            var term = second
+            for place in 0...one.trailingZeroBitCount {
+                if first & (one >> place) != 0 { sum ^= term }
+                term = (term >> 1) ^ (term.isMultiple(of: 2) ? 0 : polynomial)
+            }
+            return sum
+        }
+        var power = one >> 8
+        for bit in 0..<64 - count.leadingZeroBitCount {
+            if count >> bit & 1 == 1 { crc = product(crc, power) }
+            power = product(power, power)
+        }
+        crc ^= next.reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     /// Returns the checksum in Base64.

@@ -20,7 +20,16 @@ final class BodyStream: BodySink, RawBody {
     private var outcome: Result<Void, S3Error>?
     private var waiter: CheckedContinuation<Void, Never>?
 
-    init(_ exchange: Exchange) { self.exchange = exchange }
+    init(_ exchange: Exchange, hasBody: Bool) {
+        self.exchange = exchange
+        // A small body that came with its head is taken at once, so that the connection need not pause.
+        guard hasBody, let body = exchange.takeArrivedBody() else { return }
+        pieces = [body]
+        hasBegun = true
+        outcome = .success(())
+    }
+
+    var isEncrypted: Bool { exchange.isEncrypted }
 
     func next() async throws -> ByteBuffer? {
         if !Swift.exchange(&hasBegun, with: true) {

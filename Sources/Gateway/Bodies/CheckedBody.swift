@@ -7,16 +7,34 @@ import Model
 
 /// A request's content, which is checked against the length, digests and signatures that came with it.
 final class CheckedBody: ObjectSource {
-    let length: UInt64
+    var length: UInt64 { lengths.upperBound }
+    /// The lengths that the content may have.
+    private var lengths: ClosedRange<UInt64>
+    private var isAnnounced = false
+    private var received: UInt64 = 0
     private let call: S3Call
     private var raw: any RawBody
     private var pending = ByteBuffer()
     private var sha256: RunningDigest?
     private var checksum: BodyChecksum?
 
-    init(_ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64) throws {
+    /// Takes content that has no framing of its own, such as the file of a form.
+    init(_ raw: any RawBody, of call: S3Call, lengths: ClosedRange<UInt64>) throws {
+        if let md5 = call["content-md5"], Base64.decode(md5)?.count != 16 {
+            throw S3Error(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
+        }
         self.call = call
         self.raw = raw
+        self.lengths = lengths
+        // The checksum in a completion is that of the object.
+        guard call.http.method != .post || call.name.isEmpty || raw is FormBody else { return }
+        checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
+    }
+
+    convenience init(_ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64)
+        throws
+    {
+        try self.init(raw, of: call, lengths: 0...limit)
         var length = call.http.isChunked ? nil : call.http.contentLength ?? 0
         switch call["x-amz-content-sha256"] ?? Signature.unsignedPayload {
         case Signature.unsignedPayload: break
@@ -28,30 +46,28 @@ final class CheckedBody: ObjectSource {
             throw S3Error.invalidArgument(
                 "x-amz-content-sha256 is neither a digest nor a supported way of signing")
         }
-        if self.raw is ChunkedBody {
+        if self.raw !== raw {
             length = call["x-amz-decoded-content-length"].flatMap { UInt64($0) }
         } else if let decoded = call["x-amz-decoded-content-length"], UInt64(decoded) != length {
             // The framing of the chunks would be stored as content.
             throw S3Error.invalidRequest(
                 "a body in aws-chunked needs an x-amz-content-sha256 that begins with STREAMING")
         }
-        guard let length else {
-            throw S3Error(
-                411, "MissingContentLength", "the request must state the length of its content")
-        }
-        guard length <= limit else {
-            throw S3Error(400, "EntityTooLarge", "the body of this request can have \(limit) bytes")
-        }
-        if let md5 = call["content-md5"], md5.utf8.count != 24 || !md5.hasSuffix("==") {
-            throw S3Error(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
-        }
-        self.length = length
-        checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
+        guard let length else { return }
+        guard length <= limit else { throw wrongLength(isLong: true) }
+        lengths = length...length
+        isAnnounced = true
     }
 
-    private var wrongLength: S3Error {
-        S3Error(
-            400, "IncompleteBody", "the body does not have the \(length) bytes that it announced")
+    private func wrongLength(isLong: Bool) -> S3Error {
+        if isAnnounced {
+            return S3Error(
+                400, "IncompleteBody",
+                "the body does not have the \(length) bytes that it announced")
+        }
+        return S3Error(
+            400, isLong ? "EntityTooLarge" : "EntityTooSmall",
+            "the content of this request must have \(lengths.lowerBound) to \(length) bytes")
     }
 
     func read(_ count: Int) async throws -> ByteBuffer {
@@ -60,9 +76,11 @@ final class CheckedBody: ObjectSource {
             if pending.readableBytes == 0 { pending = try await raw.next() ?? ByteBuffer() }
             guard pending.readableBytes > 0,
                 let piece = pending.readSlice(length: min(left, pending.readableBytes))
-            else { throw wrongLength }
+            else { break }
+            received += UInt64(piece.readableBytes)
             sha256?.update(piece.readableBytesSpan)
             checksum?.update(piece)
+            if piece.readableBytes == count { return piece }
             bytes.reserveCapacity(minimumWritableBytes: left)
             bytes.writeImmutableBuffer(piece)
         }
@@ -70,7 +88,10 @@ final class CheckedBody: ObjectSource {
     }
 
     func verify(md5: [UInt8]) async throws -> [ObjectHeader] {
-        guard pending.readableBytes == 0, try await raw.next() == nil else { throw wrongLength }
+        guard lengths.contains(received) else { throw wrongLength(isLong: false) }
+        guard pending.readableBytes == 0, try await raw.next() == nil else {
+            throw wrongLength(isLong: true)
+        }
         if let sha256, sha256.finish().hex != call["x-amz-content-sha256"]?.lowercased() {
             throw S3Error(
                 400, "XAmzContentSHA256Mismatch", "the body does not match x-amz-content-sha256")

@@ -6,22 +6,6 @@ import S3
 
 /// The calls for a bucket as a whole, other than its listings.
 struct BucketCalls {
-    /// The error codes by which S3 says that a bucket never had a setting.
-    private static let absentSettings = [
-        "cors": "NoSuchCORSConfiguration",
-        "encryption": "ServerSideEncryptionConfigurationNotFoundError",
-        "lifecycle": "NoSuchLifecycleConfiguration",
-        "object-lock": "ObjectLockConfigurationNotFoundError",
-        "ownershipControls": "OwnershipControlsNotFoundError", "policy": "NoSuchBucketPolicy",
-        "publicAccessBlock": "NoSuchPublicAccessBlockConfiguration",
-        "replication": "ReplicationConfigurationNotFoundError", "tagging": "NoSuchTagSet",
-        "website": "NoSuchWebsiteConfiguration",
-    ]
-    /// The settings whose default is an empty document with this root.
-    private static let emptySettings: [String: StaticString] = [
-        "location": "LocationConstraint", "versioning": "VersioningConfiguration",
-    ]
-    static let settings = Array(absentSettings.keys) + emptySettings.keys
 
     private static let deleteLimit = 1000
     /// The number of buckets or names that one call works on at a time.
@@ -51,6 +35,7 @@ struct BucketCalls {
                     }
                 }
             }
+            xml.add("Prefix", query["prefix"])
             if names.count < all.count { xml.add("ContinuationToken", names.last) }
         }
     }
@@ -95,20 +80,13 @@ struct BucketCalls {
 
     func head() async throws -> S3Response {
         _ = try await BucketLife(bucket).creationTime()
-        return S3Response()
+        return S3Response(headers: [ObjectHeader("x-amz-bucket-region", "us-east-1")])
     }
 
     func delete() async throws -> S3Response {
+        defer { context.shared.settings.forget(bucket.name) }
         try await BucketLife(bucket).delete()
         return .noContent
-    }
-
-    func setting() async throws -> S3Response {
-        _ = try await head()
-        let name = Self.settings.first { context.call.query[$0] != nil } ?? ""
-        if let root = Self.emptySettings[name] { return .document(root) { _ in } }
-        throw S3Error(
-            404, Self.absentSettings[name] ?? "NotFound", "the bucket has no setting \(name)")
     }
 
     func deleteObjects() async throws -> S3Response {

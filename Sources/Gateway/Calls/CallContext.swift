@@ -1,3 +1,4 @@
+import Images
 import BucketMessages
 import Buckets
 import Bytes
@@ -6,46 +7,105 @@ import HTTPServer
 import Model
 import S3
 
-/// What the handler of an authorized call works with; it is confined to the request's event loop.
-struct CallContext {
+/// What the handler of a call works with; it is confined to the request's event loop.
+final class CallContext {
+    /// What all calls of a gateway use.
+    final class Shared: Sendable {
+        let cache: BucketCache
+        let images: ImageProcessor?
+        let settings = SettingsCache()
+        let memory = TransferMemory()
+
+        init(cache: BucketCache, images: ImageProcessor?) {
+            self.cache = cache
+            self.images = images
+        }
+    }
+
     /// The size limit of one put, part or copy.
     static let contentLimit: UInt64 = 5 << 30
     private static let documentLimit: UInt64 = 4 << 20
 
-    let call: S3Call
-    let identity: Identity
-    let signature: Signature?
-    let stream: BodyStream
+    private(set) var call: S3Call
+    let keys: KeyRing
+    let shared: Shared
     let memory: TransferMemory.Share
     let cluster: ClusterLink.OnLoop
-    let cache: BucketCache
+    private let stream: BodyStream
+    /// Who has signed the request, in whichever way.
+    private(set) var signer: Identity?
+    private var signature: Signature?
+    private var form: (body: FormBody, lengths: ClosedRange<UInt64>)?
 
-    func bucket(_ name: BucketName) -> Bucket { Bucket(name, cluster, cache) }
+    init(
+        _ call: S3Call, _ stream: BodyStream, _ keys: KeyRing, _ cluster: ClusterLink.OnLoop,
+        _ shared: Shared
+    ) {
+        self.call = call
+        self.stream = stream
+        self.keys = keys
+        self.cluster = cluster
+        self.shared = shared
+        memory = TransferMemory.Share(of: shared.memory)
+    }
+
+    var identity: Identity { signer ?? keys.anonymous }
+
+    /// Verifies the signature in the request's head, if it has one.
+    func authenticate() throws {
+        let now = Int64(cluster.wallClock / 1000)
+        signature = try Signature(call, keys, now: now)
+        signer = try signature?.identity ?? LegacyURL.signer(of: call, keys, now: now)
+    }
+
+    /// Reads a form up to its file, and verifies its policy, if it has one.
+    func authenticateForm(for bucket: BucketName) async throws {
+        let body = try await FormBody(stream, type: call["content-type"] ?? "")
+        try call.adopt(body.fields)
+        let policy = try FormPolicy(
+            body.fields, for: bucket, keys, now: Int64(cluster.wallClock / 1000))
+        signer = policy?.identity
+        form = (body, policy?.lengths ?? 0...Self.contentLimit)
+    }
+
+    func bucket(_ name: BucketName) -> Bucket { Bucket(name, cluster, shared.cache) }
+
+    func settings(of name: BucketName) async throws -> SettingsCache.Entry {
+        try await shared.settings.entry(of: bucket(name), now: cluster.now)
+    }
+
+    /// The URL of the object, as the client reaches it.
+    var location: String {
+        let isSecure = stream.isEncrypted || call.sentHeaders["x-forwarded-proto"] == "https"
+        let bucket = call.isVirtualHost ? "" : "/\(call.bucket?.description ?? "")"
+        return
+            "\(isSecure ? "https" : "http")://\(call.sentHeaders["host"] ?? "")\(bucket)/\(PercentEncoding.path(call.name))"
+    }
 
     /// Reserves the memory for passing on content of this length.
     func reserve(forContent length: UInt64) throws {
-        try memory.take(min(length, 1 << UInt64(cache.settings.chunkBits)))
+        try memory.take(min(length, 1 << UInt64(shared.cache.settings.chunkBits)))
     }
 
     func content() throws -> CheckedBody {
-        let body = try CheckedBody(stream, of: call, signature, limit: Self.contentLimit)
+        let body =
+            try form.map { try CheckedBody($0.body, of: call, lengths: $0.lengths) }
+            ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit)
         try reserve(forContent: body.length)
         return body
     }
 
     /// Reads a body that is an XML document with this root.
     func document(_ root: String) async throws -> XMLTree {
-        let body = try CheckedBody(stream, of: call, signature, limit: Self.documentLimit)
+        try XMLTree(await body(limit: Self.documentLimit), root: root)
+    }
+
+    func body(limit: UInt64) async throws -> [UInt8] {
+        let body = try CheckedBody(stream, of: call, signature, limit: limit)
         try memory.take(4 * body.length)
         let bytes = Array(try await body.read(Int(body.length)).readableBytesView)
         _ = try await body.verify(md5: HashFunction.md5.digest(bytes))
-        let document = try Result { try XMLTree(parsing: bytes) }.mapError {
-            S3Error.malformedXML("\($0)")
-        }.get()
-        guard document.name == root else {
-            throw S3Error.malformedXML("the document must be a \(root)")
-        }
-        return document
+        return bytes
     }
 
     /// Opens the source of a copy, or returns `nil` if the call is none.

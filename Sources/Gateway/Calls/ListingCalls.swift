@@ -20,13 +20,19 @@ struct ListingCalls {
         var last: ListedName? { isTruncated ? names.last : nil }
 
         func response(
-            _ root: StaticString, entry: StaticString, head: (inout XMLWriter) -> Void,
+            _ root: StaticString, entry: StaticString, encodesPrefix: Bool = true,
+            head: (inout XMLWriter) -> Void,
             fields: (inout XMLWriter, ListedName.Summary) -> Void
         ) -> S3Response {
             .document(root) { xml in
                 xml.encodesNames = encodesNames
                 head(&xml)
+                // AWS's clients do not decode the prefix in a listing of version 1.
+                xml.encodesNames =
+                    encodesNames
+                    && (encodesPrefix || query.prefix.contains { $0 < 0x20 && $0 != 0x0a })
                 xml.add("Prefix", name: query.prefix)
+                xml.encodesNames = encodesNames
                 if !query.delimiter.isEmpty { xml.add("Delimiter", name: query.delimiter) }
                 xml.add(query.listsUploads ? "MaxUploads" : "MaxKeys", query.limit)
                 if encodesNames { xml.add("EncodingType", "url") }
@@ -36,7 +42,7 @@ struct ListingCalls {
                     xml.group(entry) {
                         $0.add("Key", name: listed.name)
                         fields(&$0, summary)
-                        $0.add("StorageClass", "STANDARD")
+                        $0.add(markup: "<StorageClass>STANDARD</StorageClass>")
                     }
                 }
                 for listed in names where listed.summary == nil {
@@ -72,13 +78,13 @@ struct ListingCalls {
     private static func describe(_ xml: inout XMLWriter, _ object: ListedName.Summary) {
         xml.add("LastModified", time: object.modified)
         xml.add(object.etag)
-        xml.add("Size", object.size)
+        xml.add("Size", number: object.size)
     }
 
     func objects() async throws -> S3Response {
         if call.query["list-type"] == "2" { return try await objectsByToken() }
         let page = try await page(after: call.bytes("marker"))
-        return page.response("ListBucketResult", entry: "Contents") { xml in
+        return page.response("ListBucketResult", entry: "Contents", encodesPrefix: false) { xml in
             xml.add("Name", bucket.name)
             xml.add("Marker", name: page.query.after)
             if let last = page.last { xml.add("NextMarker", name: last.name) }

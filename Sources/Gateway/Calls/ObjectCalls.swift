@@ -1,11 +1,9 @@
 import BucketMessages
 import Buckets
-import Bytes
 import HTTPServer
 import Model
-import Sockets
 
-/// The calls for one object.
+/// The calls that change one object.
 struct ObjectCalls {
     let context: CallContext
     let object: BucketObject
@@ -32,18 +30,23 @@ struct ObjectCalls {
         }
         let replacement = directive == "REPLACE" ? try call.objectHeaders() : nil
         func headers(_ source: NameRecord) -> [ObjectHeader] {
-            replacement.map { source.headers.filter(\.isChecksum) + $0 } ?? source.headers
+            replacement ?? source.headers.filter { !$0.isChecksum }
         }
+        let algorithm = try call[UploadChecksum.algorithmHeader].map(
+            BodyChecksum.Algorithm.init(named:))
         let isOntoItself =
             try call.copySource().map { $0 == (object.bucket.name, object.name) } == true
-        if !isOntoItself, let source = try await context.copySource() {
+        if !isOntoItself || algorithm != nil, let source = try await context.copySource() {
             return try await object.put(
-                source, headers: headers(source.record), if: Conditions(call).require)
+                source.adding(algorithm ?? source.record.checksum?.algorithm),
+                headers: headers(source.record), if: Conditions(call).require)
         }
         guard replacement != nil || call["x-amz-storage-class"] != nil else {
             throw S3Error.invalidRequest("a copy onto itself must replace the object's metadata")
         }
-        return try await object.setHeaders(headers) {
+        return try await object.setHeaders {
+            $0.headers.filter(\.isChecksum) + headers($0)
+        } if: {
             try context.sourceConditions.require($0)
             try Conditions(call).require($0)
         }
@@ -54,119 +57,28 @@ struct ObjectCalls {
         return .noContent
     }
 
-    func tags() async throws -> S3Response {
-        _ = try await object.head()
-        return .document("Tagging") { $0.group("TagSet") { _ in } }
-    }
-
-    func get() async throws -> S3Response {
-        var response = S3Response()
-        let reader = try await object.get { record in
-            guard try Conditions(call).isModified(record) else {
-                response = S3Response(
-                    status: 304, headers: try headers(of: record, isWhole: false), body: .none)
-                return 0..<0
-            }
-            let part = try range(of: record)
-            let range = part ?? 0..<record.size
-            response = S3Response(
-                headers: try headers(of: record, isWhole: part == nil),
-                body: .omitted(length: UInt64(range.count)))
-            if let part, !part.isEmpty {
-                response.status = 206
-                response.headers.append(
-                    ObjectHeader(
-                        "Content-Range",
-                        "bytes \(part.lowerBound)-\(part.upperBound - 1)/\(record.size)"))
-            }
-            guard call.http.method == .get else { return 0..<0 }
-            try context.reserve(forContent: UInt64(range.count))
-            return range
-        }
-        guard reader.length > 0 else { return response }
-        if reader.isFetched, reader.length <= Download.smallSize,
-            let bytes = try await reader.next()
+    /// Stores the file of a form, and answers as its fields ask.
+    func post() async throws -> S3Response {
+        let record = try await object.put(context.content(), headers: call.objectHeaders()) { _ in }
+        var response = call["success_action_status"] == "200" ? S3Response() : .noContent
+        var location = context.location
+        if let target = call["success_action_redirect"] ?? call["redirect"],
+            target.hasPrefix("http://") || target.hasPrefix("https://")
         {
-            response.body = .bytes(bytes)
-        } else {
-            response.body = .stream(length: reader.length, source: Download(reader, context))
+            response = S3Response(status: 303)
+            let base = target.prefix { $0 != "#" }
+            location =
+                "\(base)\(base.contains("?") ? "&" : "?")bucket=\(object.bucket.name)&key=\(PercentEncoding.path(object.name))&etag=%22\(record.etag)%22\(target[base.endIndex...])"
+        } else if call["success_action_status"] == "201" {
+            response = .document("PostResponse", hasNamespace: false) {
+                $0.add("Location", location)
+                $0.add("Bucket", object.bucket.name)
+                $0.add("Key", readable: object.name)
+                $0.add(record.etag)
+            }
+            response.status = 201
         }
+        response.headers += S3Response.stored(record).headers + [ObjectHeader("Location", location)]
         return response
     }
-
-    /// Returns the range that the call asks for, or `nil` for the whole object.
-    private func range(of record: NameRecord) throws -> Range<UInt64>? {
-        guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
-            // A resumed download must not continue with another version.
-            if let version = call["if-range"], !record.etag.isNamed(by: version[...]),
-                HTTPDate.parse(version) != Int64(record.modified / 1000)
-            {
-                return nil
-            }
-            return try call["range"].flatMap(RangeRequest.init)?.resolve(in: record.size)
-        }
-        guard call["range"] == nil else {
-            throw S3Error.invalidRequest("ask for a range or for a part, but not both")
-        }
-        guard number <= max(1, record.etag.parts) else {
-            throw S3Error(416, "InvalidPartNumber", "the object has no part \(number)")
-        }
-        func start(_ part: Int) -> UInt64 {
-            record.extents.reduce(0) { $0 + ($1.part < part ? UInt64($1.size) : 0) }
-        }
-        return start(number)..<start(number + 1)
-    }
-
-    private func headers(of record: NameRecord, isWhole: Bool) throws -> [ObjectHeader] {
-        let showsChecksum = isWhole && call["x-amz-checksum-mode"] == "ENABLED"
-        var headers = record.headers.filter { showsChecksum || !$0.isChecksum }
-        for name in S3Call.contentHeaders where !call.query.items.isEmpty {
-            guard let value = call.query["response-\(name)"] else { continue }
-            guard context.signature != nil else {
-                throw S3Error.invalidRequest("only a signed request can set response-\(name)")
-            }
-            headers = headers.filter { $0.name != name } + [ObjectHeader(name, value)]
-        }
-        if !headers.contains(where: { $0.name == "content-type" }) {
-            headers.append(ObjectHeader("Content-Type", "binary/octet-stream"))
-        }
-        if record.etag.parts > 0, call.query["partNumber"] != nil {
-            headers.append(ObjectHeader("x-amz-mp-parts-count", "\(record.etag.parts)"))
-        }
-        return headers + [
-            ObjectHeader("ETag", record.etag.quoted), ObjectHeader("Accept-Ranges", "bytes"),
-            ObjectHeader(
-                "Last-Modified", HTTPDate.format(unixSeconds: Int64(record.modified / 1000))),
-        ]
-    }
-}
-
-/// Sends an object chunk by chunk, and keeps its memory reserved until the end.
-private final class Download: BodySource {
-    /// The size up to which a response goes out with its head, and needs no reservation meanwhile.
-    static let smallSize: UInt64 = 64 << 10
-
-    private let reader: ObjectReader
-    private let loop: Loop
-    private var memory: TransferMemory.Share?
-
-    init(_ reader: ObjectReader, _ context: CallContext) {
-        self.reader = reader
-        loop = context.cluster.loop
-        memory = context.memory
-    }
-
-    func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
-        let work = OnLoop((reader: reader, then: then), on: loop)
-        loop.spawn {
-            do {
-                let piece = try await work.here.reader.next()
-                work.here.then(.success(piece))
-            } catch {
-                work.here.then(.failure(error))
-            }
-        }
-    }
-
-    func finished() { memory = nil }
 }

@@ -21,16 +21,21 @@ struct UploadCalls {
     private func response(_ root: StaticString, _ body: (inout XMLWriter) -> Void) -> S3Response {
         .document(root) {
             $0.add("Bucket", object.bucket.name)
-            // XML cannot hold most control characters, and the client must be able to read the rest.
-            $0.encodesNames = object.name.contains { $0 < 0x20 }
-            $0.add("Key", name: object.name)
+            $0.add("Key", readable: object.name)
             body(&$0)
         }
     }
 
     func begin() async throws -> S3Response {
-        let upload = try await MultipartUpload.begin(object, headers: call.objectHeaders())
-        return response("InitiateMultipartUploadResult") { $0.add("UploadId", upload.id) }
+        let checksum =
+            try UploadChecksum(
+                algorithm: call[UploadChecksum.algorithmHeader],
+                type: call[UploadChecksum.typeHeader])?.headers ?? []
+        let upload = try await MultipartUpload.begin(
+            object, headers: call.objectHeaders() + checksum)
+        var response = response("InitiateMultipartUploadResult") { $0.add("UploadId", upload.id) }
+        response.headers += checksum
+        return response
     }
 
     func putPart() async throws -> S3Response {
@@ -38,10 +43,13 @@ struct UploadCalls {
         guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
             throw S3Error.invalidArgument("a part needs its partNumber")
         }
-        guard let source = try await context.copySource(allowsRange: true) else {
-            return .stored(try await upload.put(part: number, context.content()))
+        let algorithm = try await UploadChecksum(stored: upload.headers())?.algorithm
+        if let source = try await context.copySource(allowsRange: true) {
+            return .copied(
+                try await upload.put(part: number, source.adding(algorithm)), "CopyPartResult")
         }
-        return .copied(try await upload.put(part: number, source), "CopyPartResult")
+        let missing = try BodyChecksum.Algorithm(call) == algorithm ? nil : algorithm
+        return .stored(try await upload.put(part: number, context.content().adding(missing)))
     }
 
     func listParts() async throws -> S3Response {
@@ -49,7 +57,10 @@ struct UploadCalls {
         let marker = try call.number("part-number-marker") ?? 0
         let limit = min(ListQuery.pageLimit, try call.number("max-parts") ?? .max)
         let parts = try await upload.parts().filter { $0.number > marker }
+        let checksum = try await UploadChecksum(stored: upload.headers())
         return response("ListPartsResult") { xml in
+            xml.add("ChecksumAlgorithm", checksum?.algorithm.rawValue.uppercased())
+            xml.add("ChecksumType", checksum?.type)
             xml.add("UploadId", upload.id)
             xml.addOwner("Initiator")
             xml.addOwner()
@@ -64,9 +75,7 @@ struct UploadCalls {
                     xml.add("LastModified", time: record.modified)
                     xml.add(record.etag)
                     xml.add("Size", record.size)
-                    for algorithm in BodyChecksum.Algorithm.allCases {
-                        xml.add(algorithm.element, record.checksum(algorithm))
-                    }
+                    if let sum = record.checksum { xml.add(sum.algorithm.element, sum.value) }
                 }
             }
         }
@@ -74,10 +83,7 @@ struct UploadCalls {
 
     func complete() async throws -> S3Response {
         let upload = try upload()
-        guard try BodyChecksum.Algorithm(call) == nil else {
-            throw S3Error.notImplemented(
-                "a checksum over all parts, but verifies that of each part")
-        }
+
         let listed = try await context.document("CompleteMultipartUpload").all("Part")
         let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
         guard !listed.isEmpty, numbers.count == listed.count else {
@@ -91,26 +97,38 @@ struct UploadCalls {
             guard let entry = wanted[part.number],
                 part.record.etag.isNamed(by: (entry["ETag"] ?? "")[...])
             else { return false }
+            let sum = part.record.checksum
             return BodyChecksum.Algorithm.allCases.allSatisfy {
-                [nil, "", part.record.checksum($0)].contains(entry["\($0.element)"])
+                [nil, "", sum?.algorithm == $0 ? sum?.value : nil].contains(entry["\($0.element)"])
             }
         }
         let record = try await upload.complete(
-            numbers, isWanted: isWanted, if: Conditions(call).require)
+            numbers, isWanted: isWanted, headers: headers, if: Conditions(call).require)
         return response("CompleteMultipartUploadResult") {
-            $0.add("Location", PercentEncoding.path(call.path))
+            $0.add("Location", context.location)
             $0.add(record.etag)
+            record.checksum?.write(to: &$0)
         }
+    }
+
+    /// Returns the headers of a completed object, unless its size or checksum is not the announced one.
+    private func headers(_ stored: [ObjectHeader], _ parts: [NameRecord]) throws -> [ObjectHeader] {
+        let size = parts.reduce(0) { $0 + $1.size }
+        guard [nil, "\(size)"].contains(call["x-amz-mp-object-size"]) else {
+            throw S3Error.invalidRequest(
+                "x-amz-mp-object-size differs from the \(size) bytes of the parts")
+        }
+        guard
+            let checksum = try UploadChecksum(stored: stored)
+                ?? UploadChecksum(
+                    algorithm: BodyChecksum.Algorithm(call)?.rawValue,
+                    type: call[UploadChecksum.typeHeader])
+        else { return stored }
+        return [try checksum.combine(parts, for: call)] + stored.filter { !$0.isChecksum }
     }
 
     func abort() async throws -> S3Response {
         try await upload().abort()
         return .noContent
-    }
-}
-
-extension NameRecord {
-    fileprivate func checksum(_ algorithm: BodyChecksum.Algorithm) -> String? {
-        headers.first { $0.name == algorithm.header }?.value
     }
 }

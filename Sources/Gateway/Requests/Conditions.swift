@@ -11,6 +11,7 @@ struct Conditions: Sendable {
     init(match: String?) { self.match = match }
 
     init(_ call: S3Call, prefix: String = "") {
+        guard !prefix.isEmpty || call.http.hasHeader(prefix: "if-") else { return }
         match = call[prefix + "if-match"]
         noneMatch = call[prefix + "if-none-match"]
         modifiedSince = call[prefix + "if-modified-since"].flatMap { HTTPDate.parse($0) }

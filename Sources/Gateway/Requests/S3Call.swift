@@ -19,9 +19,11 @@ struct S3Call: Sendable {
     /// The decoded path.
     let path: [UInt8]
     /// The headers by their lowercase names.
-    let sentHeaders: [String: String]
+    let sentHeaders: Fields
     /// The same, with those that a signed URL has in its query instead.
-    let headers: [String: String]
+    private(set) var headers: Fields
+    /// Whether the host names the bucket, instead of the path.
+    private(set) var isVirtualHost = false
     private(set) var bucket: BucketName?
     /// The object's name, which is empty in a call for a bucket.
     private(set) var name: [UInt8] = []
@@ -30,29 +32,57 @@ struct S3Call: Sendable {
     init(_ http: HTTPRequest, domains: [String]) throws {
         self.http = http
         query = http.query
-        sentHeaders = Dictionary(http.headers.map { ($0.name.lowercased(), $0.value) }) {
-            "\($0),\($1)"
+        sentHeaders = try Fields(of: http)
+        headers = sentHeaders
+        for (sent, value) in query.items.prefix(Fields.limit) {
+            // AWS's SDK for JavaScript puts the checksum of an empty body into the URLs that it signs.
+            guard case let name = sent.lowercased(), name.hasPrefix("x-amz-"), headers[name] == nil,
+                (name, value) != ("x-amz-checksum-crc32", "AAAAAA==")
+            else { continue }
+            headers.add(name, value)
         }
-        let inQuery = query.items.map { ($0.name.lowercased(), $0.value) }.filter {
-            $0.0.hasPrefix("x-amz-")
-        }
-        headers = inQuery.isEmpty ? sentHeaders : sentHeaders.merging(inQuery) { sent, _ in sent }
         guard let path = PercentEncoding.decodeStrictly(Array(http.path.utf8)),
             query.malformed.isEmpty,
-            query.items.count < Query.maximumItems
+            query.items.count <= Fields.limit
         else { throw Self.invalidURI }
         self.path = path
-        let host = (self["host"] ?? "").prefix { $0 != ":" }.lowercased()
-        if !domains.contains(host), let domain = domains.first(where: { host.hasSuffix(".\($0)") })
-        {
-            (bucket, name) = try Self.split(Array(host.dropLast(domain.count + 1).utf8) + path)
+        if !domains.isEmpty, let label = Self.label(in: self["host"] ?? "", below: domains) {
+            (bucket, name) = try Self.split(label + path)
+            isVirtualHost = true
         } else if path.count > 1 {
             (bucket, name) = try Self.split(Array(path.dropFirst()))
         }
     }
 
+    private static func label(in header: String, below domains: [String]) -> [UInt8]? {
+        var host = Array(header.utf8)
+        host.removeSubrange((host.firstIndex(of: UInt8(ascii: ":")) ?? host.count)...)
+        for index in host.indices where (0x41...0x5a).contains(host[index]) { host[index] |= 0x20 }
+        // The domains are sorted by length, so the first that fits is the nearest.
+        for domain in domains where host.suffix(domain.utf8.count).elementsEqual(domain.utf8) {
+            let rest = host.dropLast(domain.utf8.count)
+            if rest.isEmpty { return nil }
+            if rest.last == UInt8(ascii: ".") { return Array(rest.dropLast()) }
+        }
+        return nil
+    }
+
+    /// Takes the name and the headers from a form, since nothing else of its request is signed.
+    mutating func adopt(_ form: Fields) throws {
+        guard let key = form["key"], !key.isEmpty else {
+            throw S3Error.invalidArgument("the form needs the field key before its file")
+        }
+        name = Array(key.utf8)
+        try Self.check(name: name)
+        headers = Fields()
+        for (name, value) in form.items {
+            headers.add(["acl", "tagging"].contains(name) ? "x-amz-\(name)" : name, value)
+        }
+    }
+
     private static let invalidURI = S3Error(
-        400, "InvalidURI", "the URL is not percent-encoded UTF-8")
+        400, "InvalidURI",
+        "the URL must be percent-encoded UTF-8, with at most \(Fields.limit) parameters")
 
     private static func split(_ path: [UInt8]) throws -> (BucketName, [UInt8]) {
         let first = path.prefix { $0 != UInt8(ascii: "/") }
@@ -110,26 +140,28 @@ struct S3Call: Sendable {
 
     /// Returns the headers to store with a new object.
     func objectHeaders() throws -> [ObjectHeader] {
-        var stored = headers.filter { $0.key.hasPrefix(Self.metadataPrefix) }
+        var stored = headers.items.filter { $0.name.hasPrefix(Self.metadataPrefix) }
         func size(omitting omitted: Int) -> Int {
-            stored.reduce(0) { $0 + $1.key.utf8.count - omitted + $1.value.utf8.count }
+            stored.reduce(0) { $0 + $1.name.utf8.count - omitted + $1.value.utf8.count }
         }
         guard size(omitting: Self.metadataPrefix.count) <= Self.metadataLimit else {
             throw S3Error(
                 400, "MetadataTooLarge", "an object's metadata can have \(Self.metadataLimit) bytes"
             )
         }
-        for name in Self.contentHeaders { stored[name] = headers[name] }
-        if let codings = stored["content-encoding"]?.listItems, codings.contains("aws-chunked") {
-            let kept = codings.filter { $0 != "aws-chunked" }
-            stored["content-encoding"] = kept.isEmpty ? nil : kept.joined(separator: ", ")
+        for name in Self.contentHeaders {
+            guard var value = headers[name] else { continue }
+            if name == "content-encoding", value.listItems.contains("aws-chunked") {
+                value = value.listItems.filter { $0 != "aws-chunked" }.joined(separator: ", ")
+            }
+            if !value.isEmpty { stored.append((name, value)) }
         }
         guard size(omitting: 0) <= Self.headerLimit else {
             throw S3Error(
                 400, "RequestHeaderSectionTooLarge",
                 "an object's headers can have \(Self.headerLimit) bytes")
         }
-        return stored.sorted { $0.key < $1.key }.map { ObjectHeader($0.key, $0.value) }
+        return stored.map(ObjectHeader.init)
     }
 }
 

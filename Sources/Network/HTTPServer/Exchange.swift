@@ -95,6 +95,14 @@ public final class Exchange: @unchecked Sendable {
 
     // MARK: - The response
 
+    /// Returns the `X-Amz-Request-Id` that the response is going to have.
+    package func fixRequestID() -> String? {
+        guard isConnected else { return nil }
+        connection.clientRequestID =
+            connection.clientRequestID ?? connection.shared.requestIDGenerator?.next().text
+        return connection.clientRequestID
+    }
+
     /// Notes that the caller relays the response, so that it decides when its client is too slow.
     package func noteRelayed() { if isConnected { connection.sendWatch.isRelayed = true } }
 

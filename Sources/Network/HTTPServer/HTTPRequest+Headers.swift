@@ -72,6 +72,15 @@ extension HTTPRequest {
         return all
     }
 
+    /// Calls `body` with the name and the value of every header, without allocating.
+    package func forEachHeader(_ body: (Span<UInt8>, Span<UInt8>) -> Void) {
+        let bytes = head.readableBytesUInt8Span
+        var lines = HeaderLines(layout.headersRange)
+        while let line = lines.next(bytes) {
+            body(bytes.extracting(line.name), bytes.extracting(line.value))
+        }
+    }
+
     /// Returns the first value of the HTTP cookie `name` (case-sensitive), without its quotes.
     public func cookie(_ name: String) -> String? {
         guard mayHave("cookie") else { return nil }

@@ -28,7 +28,7 @@ struct HeadFields: Sendable {
         switch name.count {
         case 4 where matches(bytes, name, "host"):
             hosts += 1
-        case 6 where matches(bytes, name, "expect"):
+        case 6 where matches(bytes, name, "expect") && !trimmed(bytes, value).isEmpty:
             guard matches(bytes, trimmed(bytes, value), "100-continue") else {
                 throw .unsupportedExpectation
             }

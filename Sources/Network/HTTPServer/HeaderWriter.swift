@@ -33,13 +33,18 @@ public struct HeaderWriter {
 
     /// Adds a header whose name is known only at run time, dropping invalid bytes from the name.
     public mutating func add(name: String, _ value: String) {
-        if name.utf8.allSatisfy(\.isTokenByte) {
+        let bytes = name.utf8.span
+        if bytes.indices.allSatisfy({ bytes[$0].isTokenByte }) {
             buffer.writeString(name)
         } else {
             buffer.writeBytes(name.utf8.filter(\.isTokenByte))
         }
         buffer.writeStaticString(": ")
-        buffer.writeBytes(value.utf8.filter { !Self.breaksLine($0) })
+        if Self.mayBreakLine(value.utf8.span) {
+            buffer.writeBytes(value.utf8.filter { !Self.breaksLine($0) })
+        } else {
+            buffer.writeString(value)
+        }
         buffer.writeStaticString("\r\n")
     }
 

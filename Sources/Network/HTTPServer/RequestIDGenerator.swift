@@ -14,6 +14,10 @@ struct RequestIDGenerator {
         )
     }
 
+    var text: String {
+        unsafe withUnsafeBytes(of: digits) { unsafe String(decoding: $0, as: UTF8.self) }
+    }
+
     /// Increments the counter and returns the new id.
     mutating func next() -> RequestIDGenerator {
         count &+= 1

@@ -58,8 +58,7 @@ package struct Signer: Sendable, CustomReflectable {
         let path =
             request.key.isEmpty && !url.path.isEmpty
             ? url.path : url.path + "/" + key.joined(separator: "/")
-        let query = request.query.sorted { $0.key < $1.key }.map { "\($0)=\(Self.escaped($1))" }
-            .joined(separator: "&")
+        let query = SigningKey.canonical(query: request.query.map { ($0, $1) })
         let content = HashFunction.sha256.digest(request.body).hex
 
         var all = request.headers
@@ -73,7 +72,8 @@ package struct Signer: Sendable, CustomReflectable {
             request.method, path, query, headers.map { "\($0):\($1)\n" }.joined(), names, content,
         ]
         let signing = SigningKey(secret: secretKey, day: String(time.prefix(8)), region: region)
-        let signature = signing.sign(request: canonical.joined(separator: "\n"), at: time)
+        let signature = signing.sign(
+            request: Array(canonical.joined(separator: "\n").utf8), at: time)
         let authorization =
             "\(SigningKey.algorithm) Credential=\(accessKey)/\(signing.scope), SignedHeaders=\(names), "
             + "Signature=\(signature)"
@@ -87,7 +87,8 @@ package struct Signer: Sendable, CustomReflectable {
         PercentEncoding.encode(text.utf8, keeping: \.isUnreserved)
     }
 
-    private static func timestamp(_ unixSeconds: Int) -> String {
+    /// Returns a time such as `20260102T150405Z`.
+    package static func timestamp(_ unixSeconds: Int) -> String {
         var (time, parts) = unsafe (unixSeconds, tm())
         unsafe gmtime_r(&time, &parts)
         var text = [UInt8](repeating: 0, count: 32)

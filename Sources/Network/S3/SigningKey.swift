@@ -20,15 +20,34 @@ package struct SigningKey: Sendable, CustomReflectable {
     /// Keeps interpolation and `dump` from printing the key.
     package var customMirror: Mirror { Mirror(self, children: [:]) }
 
+    /// Returns a query in the form that is signed.
+    package static func canonical(query: [(name: String, value: String)]) -> String {
+        guard !query.isEmpty else { return "" }
+        func escaped(_ text: String) -> String {
+            PercentEncoding.encode(text.utf8, keeping: \.isUnreserved)
+        }
+        return query.map { (escaped($0.name), escaped($0.value)) }.sorted(by: <).map {
+            "\($0)=\($1)"
+        }.joined(separator: "&")
+    }
+
     /// Returns the signature of a request in its canonical form.
-    package func sign(request: String, at time: String) -> String {
-        sign(HashFunction.sha256.digest(Array(request.utf8)).hex, at: time)
+    package func sign(request: [UInt8], at time: String) -> String {
+        sign(HashFunction.sha256.digest(request).hex, at: time)
     }
 
     /// Signs the last lines of a text; those of a body's chunks have a `variant` of the algorithm.
     package func sign(_ lines: String, at time: String, variant: String = "") -> String {
-        HashFunction.sha256.code(
-            for: Array("\(Self.algorithm)\(variant)\n\(time)\n\(scope)\n\(lines)".utf8), key: key
-        ).hex
+        var text: [UInt8] = []
+        text.reserveCapacity(320)
+        for part in [Self.algorithm, variant, "\n", time, "\n", scope, "\n", lines] {
+            text += part.utf8
+        }
+        return sign(bytes: text)
+    }
+
+    /// Signs bytes as they are, such as the policy of a form.
+    package func sign(bytes: [UInt8]) -> String {
+        HashFunction.sha256.code(for: bytes, key: key).hex
     }
 }

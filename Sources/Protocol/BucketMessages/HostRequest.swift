@@ -5,6 +5,8 @@ package import Model
 package struct HostRequest: Sendable {
     package enum Operation: Sendable {
         case read(NeedleKey)
+        /// Reads a record only if the server's trusted clock shows that it is older than this.
+        case readOlder(NeedleKey, seconds: UInt32)
         /// Replaces the record that has the tag `expected`; `nil` stands for no record.
         case change(NeedleKey, expected: UInt64?, new: NameRecord?)
         /// Reads the first records of a range, and says in which epoch.
@@ -28,7 +30,7 @@ package struct HostRequest: Sendable {
 
         package var isForNames: Bool {
             switch self {
-            case .read, .change, .scan, .list: true
+            case .read, .readOlder, .change, .scan, .list: true
             case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing: false
             }
         }
@@ -88,6 +90,9 @@ extension HostRequest: FieldCodable {
             buffer.put(cookie.map { UInt64($0) })
         case .listFiles(let key): begin(8, key)
         case .findMissing(let keys): begin(9, keys)
+        case .readOlder(let key, let seconds):
+            begin(10, key)
+            buffer.writeInteger(seconds)
         }
     }
 
@@ -115,6 +120,7 @@ extension HostRequest: FieldCodable {
             )
         case 8: operation = try .listFiles(from: buffer.take())
         case 9: operation = try .findMissing(buffer.take())
+        case 10: operation = try .readOlder(buffer.take(), seconds: buffer.integer())
         default: throw .malformed
         }
     }

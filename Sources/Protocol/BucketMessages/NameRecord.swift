@@ -8,7 +8,7 @@ package struct NameRecord: Sendable, Equatable {
         case object, openUpload
         /// A completion has taken the upload, which can then never be aborted.
         case closedUpload
-        case part, descriptor, seal, runningSweep, finishedSweep
+        case part, descriptor, seal, runningSweep, finishedSweep, configuration
     }
 
     /// The most extents in a record, which keeps it below 3 MiB.

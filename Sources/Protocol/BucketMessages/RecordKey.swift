@@ -14,6 +14,8 @@ package enum RecordKey {
     package static let seal: NeedleKey = 1 << 63 + 1
     /// The record that says when the bucket was last swept.
     package static let sweep: NeedleKey = 1 << 63 + 2
+    /// The record whose headers are the documents that configure the bucket.
+    package static let configuration: NeedleKey = 1 << 63 + 3
 
     package static let uploads: ClosedRange<NeedleKey> = (1 << 63 + 1 << 14)...(3 << 62 - 1)
     package static let objects: ClosedRange<NeedleKey> = (3 << 62)...NeedleKey.max

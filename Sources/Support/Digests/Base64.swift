@@ -40,6 +40,18 @@ public enum Base64 {
             })
     }
 
+    /// Decodes the standard alphabet, with or without padding.
+    package static func decode(_ text: String) -> [UInt8]? {
+        let plain = text.utf8.filter { $0 != UInt8(ascii: "=") && $0 > UInt8(ascii: " ") }.map {
+            switch $0 {
+            case UInt8(ascii: "+"): UInt8(ascii: "-")
+            case UInt8(ascii: "/"): UInt8(ascii: "_")
+            default: $0
+            }
+        }
+        return decodeURL(Substring(decoding: plain, as: UTF8.self))
+    }
+
     /// Decodes the URL alphabet without padding; `nil` for anything else.
     public static func decodeURL(_ text: Substring) -> [UInt8]? {
         var bytes: [UInt8] = []

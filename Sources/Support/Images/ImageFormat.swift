@@ -14,7 +14,7 @@ package enum ImageFormat: Int32, Sendable {
     }
 
     /// Detects the format from the first 12 bytes of a file.
-    init?(signature bytes: [UInt8]) {
+    package init?(signature bytes: [UInt8]) {
         if bytes.starts(with: [0xff, 0xd8, 0xff]) {
             self = .jpeg
         } else if bytes.starts(with: [0x89] + "PNG".utf8) {

@@ -1,3 +1,4 @@
+import Platform
 package import BucketMessages
 import BucketStorage
 package import HTTPServer
@@ -18,7 +19,11 @@ package final class BucketService: Sendable {
 
     init(_ path: WritePath, _ environment: ServerEnvironment) {
         self.path = path
-        host = BucketHost(path.replicas, environment) { work in Task.detached { await work() } }
+        host = BucketHost(path.replicas, environment) { [clock = path.store.clock] in
+            clock.time
+        } spawn: { work in
+            Task.detached { await work() }
+        }
         indexing = Task.detached { [host, store = path.store, replicas = path.replicas] in
             let feed = store.makeChangeFeed()
             while (try? await Task.sleep(for: Self.indexInterval)) != nil {

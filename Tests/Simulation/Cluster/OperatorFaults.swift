@@ -44,6 +44,9 @@ struct OperatorFaults {
             server.outage.begin(world.pick(from: SimulatedDisk.Outage.allCases) ?? .reads)
             server.after(3 * duration) { server.outage.end() }
         case .badSector:
+            if let buckets = world.buckets {
+                return buckets.checker.damage(id, on: server, wholeSector: true)
+            }
             return server.outage.spoilSector(of: world.pick(0...History.keyCount - 1), in: id)
         case .wrongKey: machine.wrongKey = (since: world.now, until: world.now + 4 * duration)
         default: return false

@@ -129,7 +129,7 @@ extension World {
         if suspension != nil || history.isUnprotected { history.suspendedAt = now }
         if suspension == nil, let cause = history.suspension { resume(id, history, after: cause) }
         history.suspension = suspension
-        if suspension == .noCurrentMember { buckets?.checker.excuse(id, by: .noCurrentMember) }
+        if suspension == .noCurrentMember { buckets?.losses.note(.noCurrentMember, for: id) }
     }
 
     /// Notes the keys whose acknowledged change a replica lacks for a reason outside the product.

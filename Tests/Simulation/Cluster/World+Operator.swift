@@ -71,7 +71,7 @@ extension World {
             _ = try Executor(leader).submit(request, for: id)
             tell("the operator asks for \("\(request)".prefix(60)) of volume \(id)")
             coverage.count("requests")
-            buckets?.checker.note(request, for: id)
+            buckets?.losses.note(request, for: id)
             return true
         } catch {
             tell("\("\(request)".prefix(60)) of volume \(id) is refused: \(error)")

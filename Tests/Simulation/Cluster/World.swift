@@ -335,7 +335,7 @@ final class World: @unchecked Sendable {
         register = state
         earlierRegister = state
         oracle.isCatalogRestored = true
-        for id in oracle.ids { buckets?.checker.excuse(id, by: .lostMasters) }
+        for id in oracle.ids { buckets?.losses.note(.adoption, for: id) }
         losses.noteRestoredCatalog()
         for id in oracle.ids { noteCommit(of: id) }
         elect(after: delay)
@@ -348,7 +348,7 @@ final class World: @unchecked Sendable {
         register = log ?? (chance(25) ? MasterState() : chance(50) ? earlierRegister : register)
         let recovered = register.catalog
         for id in oracle.ids where recovered[id].map(folded) != oracle.volumes[id]?.row {
-            buckets?.checker.excuse(id, by: .lostMasters)
+            buckets?.losses.note(.adoption, for: id)
         }
         if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
         plantRecovery(from: recovered)

@@ -7,7 +7,7 @@ import http.client
 import json
 import ssl
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 from urllib.parse import quote, unquote
 from xml.etree import ElementTree
@@ -15,6 +15,13 @@ from xml.etree import ElementTree
 from cells import check
 from harness import LOOPBACK
 from local_cluster import Cluster, Node
+
+AWS_VARIABLES = {"AWS_ACCESS_KEY_ID": "admin", "AWS_SECRET_ACCESS_KEY": "admin-secret", "AWS_DEFAULT_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
+
+
+def completion(*parts: bytes) -> bytes:
+    listed = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>{hashlib.md5(part).hexdigest()}</ETag></Part>" for number, part in enumerate(parts, 1))
+    return f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
 
 
 def sha256(data: bytes) -> str:
@@ -59,10 +66,14 @@ class S3:
         if self.key:
             headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={self.key}/{stamp[:8]}/us-east-1/s3/aws4_request, "
                                         f"SignedHeaders={';'.join(headers)}, Signature={signature}")
+        return self.fetch(method, path + (f"?{text}" if text else ""), body(stamp, signature) if callable(body) else body, headers | (unsigned or {}))
+
+    def fetch(self, method: str, target: str, body: bytes | Iterable[bytes] = b"", headers: dict[str, str] | None = None) -> Reply:
+        """Sends a request as it is."""
         connection = (http.client.HTTPSConnection(LOOPBACK, self.port, timeout=120, context=self.tls) if self.tls
                       else http.client.HTTPConnection(LOOPBACK, self.port, timeout=120))
         with contextlib.closing(connection):
-            connection.request(method, path + (f"?{text}" if text else ""), body(stamp, signature) if callable(body) else body, headers | (unsigned or {}))
+            connection.request(method, target, body, headers or {})
             return Reply(connection.getresponse())
 
     def expect(self, result: str | int, method: str, path: str, *arguments: Any, **options: Any) -> Reply:
@@ -75,6 +86,13 @@ class S3:
 
     def get(self, path: str, **options: Any) -> bytes:
         return self.expect(200, "GET", path, **options).body
+
+    def upload(self, path: str, *parts: bytes, headers: dict[str, str] | None = None) -> tuple[dict[str, str], bytes]:
+        """Uploads parts, and returns the query and the body of their completion."""
+        query = {"uploadId": self.expect(200, "POST", path, query={"uploads": ""}, headers=headers).all("UploadId")[0]}
+        for number, part in enumerate(parts, 1):
+            self.put(path, part, query=query | {"partNumber": number})
+        return query, completion(*parts)
 
     def names(self, bucket: str, **query: Any) -> list[str]:
         """Returns the names and common prefixes of all pages."""
@@ -103,6 +121,13 @@ class GatewayCluster(Cluster):
         self.nodes.append(node := Node(words, self.base / f"s3-{port}", port).start())
         self.wait("the gateway", lambda: S3(port, key=None, tls=tls).expect(200, "GET", "healthz"))
         return node
+
+    def begin(self, servers: int = 1, masters: int = 1, flags: Iterable[str] = ()) -> S3:
+        """Starts a cluster with a gateway and the bucket `pics`."""
+        self.start(servers, masters, ["-defaultReplication=001"] * (servers > 1))
+        s3 = S3(self.gateway(*flags).port)
+        s3.put("pics")
+        return s3
 
     def volumes(self, prefix: str) -> list[int]:
         return [row["volume"] for row in self.ask("/vol/replicas")["volumes"] if row["collection"].startswith(prefix) and row["stage"] != "deleted"]

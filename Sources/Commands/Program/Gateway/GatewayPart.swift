@@ -1,3 +1,4 @@
+import Images
 import Buckets
 import ClusterClient
 import CommandSupport
@@ -32,6 +33,8 @@ struct GatewayPart: Sendable {
             "s3", .server, policy: try settings.tlsPolicy(certificate: pair[0], key: pair[1]))
         let gateway = S3Gateway(
             link, cache, keys: try settings.keys(in: keys), domains: CommaList.items(flags.domains),
+            images: settings.imageWorkers > 0
+                ? ImageProcessor(workers: settings.imageWorkers, logger: logger) : nil,
             logger: logger)
         var limits = Limits()
         limits.idleSeconds = process.idleSeconds
@@ -50,12 +53,10 @@ struct GatewayPart: Sendable {
         report =
             "weed: S3 is served at \(tls.scheme)://\(PeerAddress(host: process.address.host, port: server.port).http)"
         let loop = context.loops.next()
-        let sweeper = Sweeper(
+        let upkeep = Upkeep(
             link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
-            loop.spawn {
-                if flags.sweepInterval.seconds > 0 { await sweeper.run() }
-            },
+            loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
             Self.watch([flags.config], from: [keys], settings, logger) {
                 gateway.replaceKeys(with: try settings.keys(in: $0[0]))
             },

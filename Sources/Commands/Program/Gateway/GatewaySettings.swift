@@ -12,6 +12,7 @@ struct GatewayFlags {
     let port: Int
     let config, certificate, key: String?
     let domains: String
+    let imageWorkers: Int?
     let sweepInterval, sweepWait: Period
 
     init(_ flags: FlagReader, prefix: String) {
@@ -31,6 +32,7 @@ struct GatewayFlags {
             "Comma-separated domains below which a host names a bucket.")
         certificate = path("cert.file", "The certificate with which the S3 port speaks only HTTPS.")
         key = path("key.file", "The private key of that certificate.")
+        imageWorkers = ImageFlags.workers(flags, prefix: prefix)
         sweepInterval = Period(
             flags, prefix + "sweepInterval", default: 7 * 86_400,
             "How often a bucket is swept for the files of failed requests; 0 disables that.")
@@ -56,10 +58,12 @@ struct GatewaySettings: Sendable {
 
     let flags: GatewayFlags
     let buckets: BucketSettings
+    let imageWorkers: Int
 
     /// Checks the flags; `directories` are those in which SeaweedFS's `weed server` would keep its filer.
     init(_ flags: GatewayFlags, directories: [String] = []) throws {
         self.flags = flags
+        imageWorkers = try ImageSettings.workers(flags.imageWorkers, prefix: flags.prefix)
         buckets = try BucketSettings(sweepWait: flags.sweepWait, flag: flags.prefix + "sweepWait")
         _ = try Checked.port(flags.port, flags.prefix + "port")
         guard (flags.certificate == nil) == (flags.key == nil) else {

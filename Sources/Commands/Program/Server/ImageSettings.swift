@@ -7,15 +7,19 @@ struct ImageFlags: Sendable {
     let fixesOrientation: Bool
 
     init(_ flags: FlagReader, prefix: String) {
-        workers = flags.optional(
+        workers = Self.workers(flags, prefix: prefix)
+        fixesOrientation = flags.isOn(
+            prefix + "images.fix.orientation",
+            "Rotate uploaded JPEG files as their EXIF orientation says; needs libvips.")
+    }
+
+    static func workers(_ flags: FlagReader, prefix: String) -> Int? {
+        flags.optional(
             prefix + "images.workers",
             """
             Most processes that resize images with libvips, each limited to 768 MiB; 0 disables \
             resizing. Default: half of the usable CPUs.
             """)
-        fixesOrientation = flags.isOn(
-            prefix + "images.fix.orientation",
-            "Rotate uploaded JPEG files as their EXIF orientation says; needs libvips.")
     }
 }
 
@@ -26,13 +30,18 @@ struct ImageSettings: Sendable, Equatable {
     /// Whether uploaded JPEG files are rotated.
     var fixesOrientation: Bool
 
-    init(_ flags: ImageFlags, prefix: String) throws {
-        workers = flags.workers ?? max(1, Processors.threads / 2)
-        fixesOrientation = flags.fixesOrientation
+    static func workers(_ flag: Int?, prefix: String) throws -> Int {
+        let workers = flag ?? max(1, Processors.threads / 2)
         guard (0...Processors.threadLimit).contains(workers) else {
             throw UsageError(
                 "-\(prefix)images.workers=\(workers) must be from 0 to \(Processors.threadLimit)")
         }
+        return workers
+    }
+
+    init(_ flags: ImageFlags, prefix: String) throws {
+        workers = try Self.workers(flags.workers, prefix: prefix)
+        fixesOrientation = flags.fixesOrientation
         guard workers > 0 || !fixesOrientation else {
             throw UsageError(
                 "-\(prefix)images.fix.orientation needs a worker: remove -\(prefix)images.workers=0"

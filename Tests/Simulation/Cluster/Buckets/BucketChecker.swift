@@ -1,3 +1,5 @@
+import Platform
+import Locks
 import Allocation
 import BucketMessages
 import Model
@@ -10,29 +12,17 @@ import ReplicaControl
 
 /// Checks the invariants of `docs/design/buckets.md`, whose numbers it reports plus 100.
 final class BucketChecker {
-    /// The exceptions of the guarantees for files, after which only invariant 3 holds for a bucket.
-    enum Exception: String {
-        case noCurrentMember = "every member lost or restored"
-        case command = "a command that may lose changes"
-        case staleMerge = "a merge of names that differ"
-        case loneReplica = "a replica on its own"
-        case lostMasters = "masters that lack a volume's history"
-        case lostFile = "damage to the last copy"
-    }
 
     struct Name: Hashable {
         let bucket: BucketName
         let name: [UInt8]
     }
 
-    private struct File: Hashable {
-        let volume: VolumeID
-        let key: NeedleKey
-    }
+    private typealias File = BucketLosses.File
 
     private unowned let site: BucketSite
     private var histories: [(name: Name, history: NameHistory)] = []
-    private var excused: Set<BucketName> = []
+
     private var deleted: Set<File> = []
     private var damaged: Set<File> = []
     /// The content of each version, which is its position plus 1.
@@ -43,10 +33,8 @@ final class BucketChecker {
 
     private var world: World { site.world }
 
-    func fail(_ invariant: Int, in bucket: BucketName, _ text: @autoclosure () -> String) {
-        if invariant == 3 || !isExcused(bucket) {
-            world.fail(100 + invariant, "bucket \(bucket): \(text())")
-        }
+    func fail(_ invariant: Int, in bucket: BucketName, _ text: String) {
+        world.fail(100 + invariant, "bucket \(bucket): \(text)")
     }
 
     func history(of name: Name) -> NameHistory {
@@ -59,50 +47,11 @@ final class BucketChecker {
         histories.filter { $0.name.bucket == bucket }.map(\.name.name)
     }
 
-    // MARK: Exceptions
-
-    func isExcused(_ bucket: BucketName) -> Bool { excused.contains(bucket) }
-
-    func excuse(_ id: VolumeID, by exception: Exception) {
-        guard let bucket = site.collections[id].flatMap(BucketName.init(collection:)),
-            !isExcused(bucket)
-        else { return }
-        // What has happened so far must still be right.
-        checkHistories(of: bucket)
-        excused.insert(bucket)
-        world.tell("bucket \(bucket) is excused by \(exception.rawValue)")
-        world.coverage.count("buckets excused by \(exception.rawValue)")
-    }
-
-    func note(_ request: JobRequest, for id: VolumeID) {
-        switch request {
-        case .delete, .forget, .accept, .remove(_, .force, _), .remove(_, _, isTool: true),
-            .discardShards, .decode(force: true):
-            excuse(id, by: .command)
-        default: break
-        }
-    }
-
-    func noteMerge(of id: VolumeID) {
-        // Chunks never change, so a merge of data can at most bring back unused ones.
-        guard let history = world.oracle.volumes[id],
-            BucketName.holdsNames(world.name(of: id).collection)
-        else { return }
-        if world.leader?.scheduler.running[id]?.kind == .merge
-            || (world.oracle.haveClocksStepped && !history.rolledBack.isEmpty)
-        {
-            excuse(id, by: .staleMerge)
-        }
-    }
-
     /// Returns whether a server has answered for names although it is no member.
     func isStale(_ server: Server, for request: HostRequest) -> Bool {
         let id = request.volume
         guard let row = world.oracle.volumes[id]?.row else { return true }
-        if server.status(id)?.phase == .single, row.stage != .deleted, world.isOnItsOwn(server, id)
-        {
-            excuse(id, by: .loneReplica)
-        }
+
         return request.operation.isForNames
             && (row[server.machine.directory] != .member || row.stage == .deleted)
     }
@@ -112,6 +61,7 @@ final class BucketChecker {
     /// A deletion claims that no name has an object.
     func noteDeletion(of bucket: BucketName) {
         world.coverage.count("bucket deletions")
+        site.losses.noteDeletion(of: bucket)
         for (name, history) in histories where name.bucket == bucket {
             history.changes.append(NameHistory.Change(expected: 0, new: 0, began: world.now))
             history.changes.last?.end(.acknowledged, at: world.now)
@@ -119,19 +69,22 @@ final class BucketChecker {
     }
 
     func checkHistories(of bucket: BucketName) {
-        guard !isExcused(bucket) else { return }
+
         for (name, history) in histories where name.bucket == bucket {
             var text: String {
                 "\(String(decoding: name.name.suffix(8), as: UTF8.self)): \(history.changes)"
             }
-            if let read = history.reads.first(where: { !history.allows($0) }) {
+            if let read = history.reads.first(where: { !history.allows($0) }),
+                !site.losses.excuses(name.name, in: bucket)
+            {
                 fail(
                     read.version == 0 ? 4 : 1, in: bucket,
                     "a read in \(read.span) has version \(read.version) of \(text)")
             }
-            if !history.isLinearizable {
+            if !history.isLinearizable, !site.losses.excuses(name.name, in: bucket) {
                 fail(2, in: bucket, "no order explains the changes of \(text)")
             }
+            world.coverage.count("checked names")
             world.coverage.count("checked changes of names", history.changes.count)
             world.coverage.count("checked reads of names", history.reads.count)
         }
@@ -139,28 +92,30 @@ final class BucketChecker {
 
     // MARK: 5 and 6: files
 
-    /// Reads a replica's records so that the engine notices no damage.
     private func records(in volume: Volume, on server: Server) -> [(
         key: NeedleKey, record: NameRecord
     )] {
-        server.outage.bypassed {
-            ((try? volume.liveKeys(in: RecordKey.uploadsAndObjects, limit: 4096).keys) ?? [])
-                .compactMap { key in
-                    guard let (generation, entry) = try? volume.locate(key) else { return nil }
-                    return try? (key, NameRecord(stored: generation.data.read(key, entry)))
-                }
+        let keys = server.outage.bypassed {
+            try? volume.liveKeys(in: RecordKey.uploadsAndObjects, limit: 4096).keys
+        }
+        return (keys ?? []).compactMap { key in
+            server.peek(key, in: volume).flatMap { try? (key, NameRecord(stored: $0)) }
         }
     }
 
     /// Returns the files of objects, and of the parts of open uploads.
-    private func usedFiles(in volume: Volume, on server: Server) -> [File] {
+    private func usedFiles(in volume: Volume, on server: Server) -> [(file: File, name: [UInt8]?)] {
         let all = records(in: volume, on: server)
         let open = all.filter { $0.record.kind == .openUpload }.map(\.key)
         return all.filter {
             $0.record.kind == .object || open.contains(RecordKey.upload(ofPart: $0.key))
         }
-        .flatMap(\.record.allExtents).flatMap { extent in
-            extent.keys.map { File(volume: extent.first.volume, key: $0) }
+        .flatMap { key, record in
+            record.allExtents.flatMap { extent in
+                extent.keys.map {
+                    (File(volume: extent.first.volume, key: $0), site.losses.name(of: key))
+                }
+            }
         }
     }
 
@@ -182,18 +137,36 @@ final class BucketChecker {
     func checkFiles(of names: Volume, on server: Server) {
         guard let bucket = names.namedBucket, server.isAlive,
             world.oracle.volumes[names.id]?.isUnprotected == false,
-            world.soundMembers(of: names.id).contains(where: { $0 === server.machine }),
-            let file = usedFiles(in: names, on: server).first(where: deleted.contains)
+            world.soundMembers(of: names.id).contains(where: { $0 === server.machine })
         else { return }
-        fail(
-            5, in: bucket,
-            "\(server.name) has a record with the deleted file \(file.volume),\(String(file.key, radix: 16))"
-        )
+        for (file, name) in usedFiles(in: names, on: server) where deleted.contains(file) {
+            site.losses.inspect(names, on: server)
+            guard !site.losses.excuses(name, in: bucket) else { continue }
+            fail(
+                5, in: bucket,
+                "\(server.name) has a record with the deleted file \(file.volume),\(String(file.key, radix: 16))"
+            )
+        }
+    }
+
+    /// Returns whether an object cannot be read because an exception has cost it its record or a chunk.
+    func isLost(_ name: [UInt8], in bucket: BucketName) -> Bool {
+        let files = replicas(of: world.register.catalog.buckets[bucket].names).flatMap(usedFiles)
+            .filter { $0.name == name }
+        return site.losses.excuses(
+            name, in: bucket, or: files.compactMap { site.losses.loss(of: $0.file) }.first)
+    }
+
+    /// Returns whether a bucket cannot be swept, because it has lost its names or the last copy of a file.
+    func isUnusable(_ bucket: BucketName) -> Bool {
+        let volumes = world.register.catalog.buckets[bucket]
+        let isDamaged = volumes.names.union(volumes.data).sorted().contains(where: hasLostFile)
+        return site.losses.excuses(nil, in: bucket, or: isDamaged ? .noCurrentMember : nil)
     }
 
     func checkSwept(_ bucket: BucketName) {
         let volumes = world.register.catalog.buckets[bucket]
-        let used = Set(replicas(of: volumes.names).flatMap(usedFiles))
+        let used = Set(replicas(of: volumes.names).flatMap(usedFiles).map(\.file))
         for (volume, server) in replicas(of: volumes.data)
         where world.soundMembers(of: volume.id).contains(where: { $0 === server.machine }) {
             let keys = (try? volume.liveKeys(in: 1...NeedleKey.max, limit: 1 << 16).keys) ?? []
@@ -208,7 +181,7 @@ final class BucketChecker {
     // MARK: Damage
 
     /// Changes a byte of a record or chunk, of which another member has a copy.
-    func damage(_ id: VolumeID, on server: Server) -> Bool {
+    func damage(_ id: VolumeID, on server: Server, wholeSector: Bool = false) -> Bool {
         guard let volume = server.volumes[id], world.soundMembers(of: id).count > 1,
             let key = world.pick(
                 from: (try? volume.liveKeys(in: 0...NeedleKey.max, limit: 4096).keys) ?? []),
@@ -218,17 +191,26 @@ final class BucketChecker {
             damaged.insert(File(volume: id, key: key)).inserted
         else { return false }
         world.tell("key \(String(key, radix: 16)) is damaged")
-        file.inode.rot(at: Int(entry.offset) + RecordHeader.length + 4)
+        guard wholeSector else {
+            file.inode.rot(at: Int(entry.offset) + RecordHeader.length + 4)
+            return true
+        }
+        let start = entry.offset / ReadProbe.sector * ReadProbe.sector
+        guard start > 0, start + ReadProbe.sector <= volume.head.end,
+            file.inode.badRange.withLock({ $0.isEmpty })
+        else { return false }
+        file.inode.badRange.withLock { $0 = start..<start + ReadProbe.sector }
+        world.coverage.count("bad sectors")
         return true
     }
 
-    /// Returns whether every replica has a file damaged, and if so excuses its bucket.
+    /// Returns whether every replica has a file damaged, which is an exception.
     func hasLostFile(in id: VolumeID) -> Bool {
         let all = replicas(of: [id]).map { Set($0.volume.damagedKeys) }
         guard let first = all.first, !all.reduce(first, { $0.intersection($1) }).isEmpty,
             world.machines.allSatisfy({ $0.server != nil })
         else { return false }
-        excuse(id, by: .lostFile)
+        site.losses.note(.noCurrentMember, for: id)
         return true
     }
 }

@@ -31,12 +31,15 @@ enum BucketPlant: CaseIterable, Sendable {
     case unconfirmed
     /// A bucket is deleted without a seal.
     case noSeal
+    /// An expiry believes the date of its gateway.
+    case expiryByGatewayClock
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
         switch self {
         case .unconfirmed: 1
         case .unknownAsDeleted, .noSeal: 2
+        case .expiryByGatewayClock: 4
         case .noDeletion: 6
         default: 5
         }
@@ -71,6 +74,7 @@ final class BucketPlanter {
         case (.noSeal, .change(RecordKey.seal, _, let new)):
             seal = new
             return reply
+        case (.expiryByGatewayClock, .readOlder(let key, _)): request.operation = .read(key)
         case (.noSeal, .read(RecordKey.seal)):
             reply.records = seal.map { [$0] } ?? []
             return reply

@@ -19,15 +19,14 @@ final class BucketRun: @unchecked Sendable {
     private static let sweepWait = Duration.seconds(30)
     private static let faultTime = 45 * second
 
-    /// These are for ordinary files, or are refused for a bucket's.
-    private static let foreign: [Disturbance] = [
-        .create, .changeWithoutEpoch, .foreignDisk, .badSector,
-    ]
-    /// These end a bucket's guarantees, so most runs go without them.
+    /// The first is for ordinary volumes, and the write path refuses the second for a bucket's.
+    private static let foreign: [Disturbance] = [.create, .changeWithoutEpoch]
+    /// These can lose acknowledged changes, so most runs go without them.
     private static let destructive: [Disturbance] = [
         .recovery, .restoreWithCatalog, .restoreMembers, .delete, .forget, .accept, .forceRemove,
         .remove, .forceDecode,
         .merge, .clone, .handCopy, .discardShards, .shardDamage, .shardLoss, .tableDamage,
+        .foreignDisk,
     ]
 
     private let world: World
@@ -197,7 +196,7 @@ final class BucketRun: @unchecked Sendable {
 
     /// Once the faults have stopped, a bucket serves every name, takes changes, and is swept clean.
     private func check(_ bucket: BucketName) throws(Violation) {
-        guard !site.checker.isExcused(bucket) else { return }
+
         let gateway = SimulatedGateway(site, node: world.pick(6...7), sweepWait: Self.sweepWait)
         var failure: (any Error)?
         // Damage that nobody knew of, or a job, may still interrupt a request.
@@ -208,8 +207,13 @@ final class BucketRun: @unchecked Sendable {
                 }
                 try await GatewayClient(gateway, bucket).list()
                 for name in Self.names {
-                    try await GatewayClient(gateway, bucket).put(
-                        name, if: GatewayClient(gateway, bucket).get(name))
+                    var version: NameHistory.Version?
+                    do {
+                        version = try await GatewayClient(gateway, bucket).get(name)
+                    } catch {
+                        guard self.site.checker.isLost(name, in: bucket) else { throw error }
+                    }
+                    try await GatewayClient(gateway, bucket).put(name, if: version)
                 }
                 try await GatewayClient(gateway, bucket).sweep()
             }
@@ -218,11 +222,13 @@ final class BucketRun: @unchecked Sendable {
             guard failure != nil else { break }
             try world.settle()
         }
-        if let failure {
+        site.checker.checkHistories(of: bucket)
+        guard let failure else {
+            world.coverage.count("buckets checked to the end")
+            return site.checker.checkSwept(bucket)
+        }
+        if !site.checker.isUnusable(bucket) {
             site.checker.fail(1, in: bucket, "it does not work after the faults: \(failure)")
         }
-        site.checker.checkSwept(bucket)
-        site.checker.checkHistories(of: bucket)
-        if !site.checker.isExcused(bucket) { world.coverage.count("buckets checked to the end") }
     }
 }

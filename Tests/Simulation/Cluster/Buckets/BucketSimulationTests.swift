@@ -17,9 +17,39 @@ private let content = Array("part".utf8)
         let outcome = ClusterSimulationTests.runChosen(count: 4, .buckets).1
         #expect(outcome.failures.map(\.seed) == [])
         let counts = outcome.coverage.counts
-        // Each seed has two buckets, and exceptions may end the checks of fewer than half of all.
+        // Each seed has two buckets, and exceptions may leave at most a tenth of all unusable.
         if let seeds = counts["seeds"], seeds >= 100 {
-            #expect((counts["buckets checked to the end"] ?? 0) > seeds)
+            #expect((counts["buckets checked to the end"] ?? 0) > seeds * 18 / 10)
+        }
+    }
+
+    // MARK: Expiry
+
+    @Test func aGatewayWithAWrongDateExpiresNothingEarly() {
+        BucketScript.play(catching: [.expiryByGatewayClock]) { run in
+            try run.perform { try await $0.put(name) }
+            try run.perform(isPlanted: true) { try await $0.expire(after: 30) }
+            try run.perform { try await $0.get(name) }
+        }
+    }
+
+    @Test func anExpiryKeepsAVersionThatIsStoredMeanwhile() {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            try run.world.run(for: 40 * second)
+            let expiry = try run.start(after: { if case .readOlder = $0 { true } else { false } }) {
+                try await $0.expire(after: 30)
+            }
+            try run.world.expect(expiry.client.request.isHeld, "the object to be due")
+            try run.perform { try await $0.put(name) }
+            try run.expect(expiry, toEndAs: nil)
+            try run.perform { try await $0.get(name) }
+            _ = try run.beginUpload(of: name)
+            try run.world.run(for: 40 * second)
+            let removed = try run.world.finish { try await run.client().expire(after: 30) }
+            try run.world.expect(removed == 2, "the object and the upload to expire")
+            try run.world.run(for: second)
+            run.site.checker.checkSwept(BucketRun.buckets[0])
         }
     }
 

@@ -16,6 +16,7 @@ final class BucketSite: @unchecked Sendable {
     unowned let world: World
     let plant: BucketPlant?
     private(set) lazy var checker = BucketChecker(self)
+    private(set) lazy var losses = BucketLosses(self)
     var replication: ReplicaPlacement
     /// Sends a few requests, when a job's step is under way.
     var sendRequests: () -> Void = {}
@@ -43,9 +44,14 @@ final class BucketSite: @unchecked Sendable {
         guard server.isAlive else { throw BucketError(.unknown, "killed") }
         let host =
             hosts[ObjectIdentifier(server)]
-            ?? BucketHost(server.host, server) { [timeline = world.timeline] in timeline.spawn($0) }
+            ?? BucketHost(server.host, server) {
+                server.engine.trustedTime
+            } spawn: { [timeline = world.timeline] in
+                timeline.spawn($0)
+            }
         hosts[ObjectIdentifier(server)] = host
         let began = world.now
+        if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
         return try await host.perform(request) { [self] change, volume in
             checker.noteSubmission(of: change, to: volume)
             let own = GatewayChange(
@@ -60,6 +66,9 @@ final class BucketSite: @unchecked Sendable {
                 } completion: {
                     respond(.success($0))
                 }
+            }
+            if case .success = outcome {
+                losses.noteAcknowledged(change, in: volume, appliedAt: own.appliedAt.value)
             }
             return outcome ?? .failure(.busy("killed"))
         }
@@ -79,6 +88,9 @@ final class BucketSite: @unchecked Sendable {
         }
         guard let bucket = request.bucket else {
             return request.action == .list ? try directory.list() : directory.locate(request.volume)
+        }
+        if leader === world.leader, (try? directory.list()) != nil {
+            losses.inspect(leader.catalog.buckets[bucket], of: bucket)
         }
         let data = LayoutKey(collection: bucket.dataCollection, replication: replication)
         if request.action == .create, try directory.needsCreation(bucket) {

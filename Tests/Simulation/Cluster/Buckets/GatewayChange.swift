@@ -15,6 +15,7 @@ struct GatewayChange: Change {
     let server: Server
     let volume: Volume
     let began: Ticks
+    let appliedAt = Box<Ticks>(-1)
 
     var key: NeedleKey { change.id.key }
     var isConditional: Bool { change.isConditional }
@@ -39,7 +40,12 @@ struct GatewayChange: Change {
                     applied = BucketChange(file: change.id, bytes)
                 }
             }
+            if !isPlain { site.losses.inspect(volume, on: server) }
             applied.apply(to: volume) { result.value = $0 }
+            if !isPlain, volume.holdsNames, case .success = result.value {
+                appliedAt.value = site.world.now
+                site.losses.noteApplied(change)
+            }
             site.world.tell(
                 "\(server.name): \(change.content == nil ? "delete" : "put") of \(change.id): "
                     + "\(result.value.map { _ in })"

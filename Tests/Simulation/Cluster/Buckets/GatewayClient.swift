@@ -174,6 +174,17 @@ struct GatewayClient: Sendable {
         world.coverage.count("listings")
     }
 
+    /// Applies a lifecycle rule by a date that is far ahead, and returns how much it has removed.
+    @discardableResult
+    func expire(after seconds: UInt32) async throws -> Int {
+        var count = 0
+        for isForUploads in [false, true] {
+            count += try await Expiry(prefix: [], seconds: seconds, isForUploads: isForUploads)
+                .apply(to: bucket, at: 1 << 40, version: 0).removed
+        }
+        return count
+    }
+
     func sweep() async throws {
         let count = try await Sweep(bucket).finish(isForced: true)
         world.coverage.count(

@@ -1,0 +1,63 @@
+import BucketMessages
+import Buckets
+import Bytes
+
+/// The checksum in the headers of an object or part; that of its parts' checksums ends in their number.
+struct StoredChecksum {
+    let algorithm: BodyChecksum.Algorithm
+    let value: String
+
+    private var type: String {
+        value.contains("-") ? UploadChecksum.composite : UploadChecksum.full
+    }
+
+    var headers: [ObjectHeader] {
+        [ObjectHeader(algorithm.header, value), ObjectHeader(UploadChecksum.typeHeader, type)]
+    }
+
+    func write(to xml: inout XMLWriter) {
+        xml.add(algorithm.element, value)
+        xml.add("ChecksumType", type)
+    }
+}
+
+extension NameRecord {
+    var checksum: StoredChecksum? {
+        guard let header = headers.first(where: \.isChecksum),
+            let algorithm = BodyChecksum.Algorithm.allCases.first(where: {
+                header.name.hasSuffix($0.rawValue)
+            })
+        else { return nil }
+        return StoredChecksum(algorithm: algorithm, value: header.value)
+    }
+}
+
+extension ObjectSource {
+    /// Returns a source that computes a checksum for content that came without one.
+    func adding(_ algorithm: BodyChecksum.Algorithm?) -> any ObjectSource {
+        if let algorithm { SummingSource(self, BodyChecksum(algorithm)) } else { self }
+    }
+}
+
+private final class SummingSource: ObjectSource {
+    private let source: any ObjectSource
+    private var checksum: BodyChecksum
+
+    init(_ source: any ObjectSource, _ checksum: BodyChecksum) {
+        self.source = source
+        self.checksum = checksum
+    }
+
+    var length: UInt64 { source.length }
+
+    func read(_ count: Int) async throws -> ByteBuffer {
+        let bytes = try await source.read(count)
+        checksum.update(bytes)
+        return bytes
+    }
+
+    func verify(md5: [UInt8]) async throws -> [ObjectHeader] {
+        _ = try await source.verify(md5: md5)
+        return [ObjectHeader(checksum.algorithm.header, checksum.finish())]
+    }
+}

@@ -1,0 +1,72 @@
+import BucketMessages
+import Bytes
+import Digests
+
+/// How the checksum of an upload follows from those of its parts.
+struct UploadChecksum {
+    static let algorithmHeader = "x-amz-checksum-algorithm"
+    static let typeHeader = "x-amz-checksum-type"
+    static let composite = "COMPOSITE"
+    static let full = "FULL_OBJECT"
+
+    let algorithm: BodyChecksum.Algorithm
+    let type: String
+
+    init?(algorithm name: String?, type: String?) throws {
+        guard let name, !name.isEmpty else { return nil }
+        algorithm = try BodyChecksum.Algorithm(named: name)
+        let types =
+            switch algorithm {
+            case .crc32, .crc32c: [Self.composite, Self.full]
+            case .crc64nvme: [Self.full]
+            case .sha1, .sha256: [Self.composite]
+            }
+        self.type = type?.uppercased() ?? types[0]
+        guard types.contains(self.type) else {
+            throw S3Error.invalidRequest(
+                "with \(algorithm), \(Self.typeHeader) must be \(types.joined(separator: " or "))")
+        }
+    }
+
+    /// Reads the ``headers`` that were stored with an upload.
+    init?(stored: [ObjectHeader]) throws {
+        try self.init(
+            algorithm: stored.first { $0.name == Self.algorithmHeader }?.value,
+            type: stored.first { $0.name == Self.typeHeader }?.value)
+    }
+
+    var headers: [ObjectHeader] {
+        [
+            ObjectHeader(Self.algorithmHeader, algorithm.rawValue.uppercased()),
+            ObjectHeader(Self.typeHeader, type),
+        ]
+    }
+
+    /// Returns the object's checksum, or throws if the completion states another.
+    func combine(_ parts: [NameRecord], for call: S3Call) throws -> ObjectHeader {
+        var sum = BodyChecksum(algorithm)
+        for part in parts {
+            guard let own = part.checksum, own.algorithm == algorithm,
+                let bytes = Base64.decode(own.value)
+            else {
+                throw S3Error.invalidRequest(
+                    "a part has no \(algorithm): begin the upload with \(Self.algorithmHeader)")
+            }
+            if type == Self.full {
+                sum.append(crc: bytes, count: part.size)
+            } else {
+                sum.update(ByteBuffer(bytes: bytes))
+            }
+        }
+        let bare = sum.finish()
+        let value = type == Self.full ? bare : "\(bare)-\(parts.count)"
+        guard try [nil, algorithm].contains(BodyChecksum.Algorithm(call)),
+            [nil, type].contains(call[Self.typeHeader]?.uppercased()),
+            [nil, bare, value].contains(call[algorithm.header])
+        else {
+            throw S3Error(
+                400, "BadDigest", "the parts have the \(algorithm) \(value), of the type \(type)")
+        }
+        return ObjectHeader(algorithm.header, value)
+    }
+}

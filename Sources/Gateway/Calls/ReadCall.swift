@@ -1,0 +1,171 @@
+import BucketMessages
+import Buckets
+import Bytes
+import HTTPServer
+import Images
+import Model
+import Sockets
+
+/// The calls that get an object, or its head.
+struct ReadCall {
+    let context: CallContext
+    let object: BucketObject
+
+    private var call: S3Call { context.call }
+
+    func get() async throws -> S3Response {
+        guard call.http.hasQuery, let resize = Resize(call.query.items),
+            let images = context.shared.images
+        else { return try await getAsStored() }
+        let record = try await object.head()
+        try context.reserve(forContent: record.size)
+        switch try await Thumbnail(
+            of: record, in: object.bucket, resize, images, on: context.cluster.loop)
+        {
+        case .made(let description, let bytes):
+            var (response, range) = try head(of: description)
+            try context.memory.take(UInt64(range.count))
+            if !range.isEmpty {
+                var part = bytes.getSlice(
+                    at: bytes.readerIndex + Int(range.lowerBound), length: range.count)
+                response.body = .stream(
+                    length: UInt64(range.count), source: Download(context) { part.take() })
+            }
+            return response
+        case .asStored(let isTemporary):
+            var response = try await getAsStored()
+            // A cache must not keep the full image under the thumbnail's URL.
+            if isTemporary {
+                response.headers =
+                    response.headers.filter { $0.name != "cache-control" } + [
+                        ObjectHeader("Cache-Control", "no-store")
+                    ]
+            }
+            return response
+        }
+    }
+
+    /// Returns the response without its body, and the range that the body has to have.
+    private func head(of record: NameRecord) throws -> (S3Response, Range<UInt64>) {
+        guard try Conditions(call).isModified(record) else {
+            return (
+                S3Response(
+                    status: 304, headers: try headers(of: record, isWhole: false), body: .none),
+                0..<0
+            )
+        }
+        let part = try range(of: record)
+        let range = part ?? 0..<record.size
+        var response = S3Response(
+            headers: try headers(of: record, isWhole: part == nil),
+            body: .omitted(length: UInt64(range.count)))
+        if let part, !part.isEmpty {
+            response.status = 206
+            response.headers.append(
+                ObjectHeader(
+                    "Content-Range",
+                    "bytes \(part.lowerBound)-\(part.upperBound - 1)/\(record.size)"))
+        }
+        return (response, call.http.method == .get ? range : 0..<0)
+    }
+
+    private func getAsStored() async throws -> S3Response {
+        var response = S3Response()
+        let reader = try await object.get { record in
+            let range: Range<UInt64>
+            (response, range) = try head(of: record)
+            try context.reserve(forContent: UInt64(range.count))
+            return range
+        }
+        guard reader.length > 0 else { return response }
+        if reader.isFetched, reader.length <= Download.smallSize,
+            let bytes = try await reader.next()
+        {
+            response.body = .bytes(bytes)
+        } else {
+            response.body = .stream(length: reader.length, source: Download(context, reader.next))
+        }
+        return response
+    }
+
+    /// Returns the range that the call asks for, or `nil` for the whole object.
+    private func range(of record: NameRecord) throws -> Range<UInt64>? {
+        guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
+            // A resumed download must not continue with another version.
+            if let version = call["if-range"], !record.etag.isNamed(by: version[...]),
+                HTTPDate.parse(version) != Int64(record.modified / 1000)
+            {
+                return nil
+            }
+            return try call["range"].flatMap(RangeRequest.init)?.resolve(in: record.size)
+        }
+        guard call["range"] == nil else {
+            throw S3Error.invalidRequest("ask for a range or for a part, but not both")
+        }
+        guard number <= max(1, record.etag.parts) else {
+            throw S3Error(416, "InvalidPartNumber", "the object has no part \(number)")
+        }
+        func start(_ part: Int) -> UInt64 {
+            record.extents.reduce(0) { $0 + ($1.part < part ? UInt64($1.size) : 0) }
+        }
+        return start(number)..<start(number + 1)
+    }
+
+    private func headers(of record: NameRecord, isWhole: Bool) throws -> [ObjectHeader] {
+        var headers: [ObjectHeader] = []
+        headers.reserveCapacity(record.headers.count + 6)
+        headers += record.headers.lazy.filter { !$0.isChecksum }
+        if isWhole, call["x-amz-checksum-mode"]?.uppercased() == "ENABLED" {
+            headers += record.checksum?.headers ?? []
+        }
+        for name in S3Call.contentHeaders where !call.query.items.isEmpty {
+            guard let value = call.query["response-\(name)"] else { continue }
+            guard context.signer != nil else {
+                throw S3Error.invalidRequest("only a signed request can set response-\(name)")
+            }
+            headers = headers.filter { $0.name != name } + [ObjectHeader(name, value)]
+        }
+        if !headers.contains(where: { $0.name == "content-type" }) {
+            headers.append(ObjectHeader("Content-Type", "binary/octet-stream"))
+        }
+        if record.etag.parts > 0, call.query["partNumber"] != nil {
+            headers.append(ObjectHeader("x-amz-mp-parts-count", "\(record.etag.parts)"))
+        }
+        headers += [
+            ObjectHeader("ETag", record.etag.quoted), ObjectHeader("Accept-Ranges", "bytes"),
+            ObjectHeader(
+                "Last-Modified", HTTPDate.format(unixSeconds: Int64(record.modified / 1000))),
+        ]
+        return headers
+    }
+}
+
+/// Sends an object chunk by chunk, and keeps its memory reserved until the end.
+private final class Download: BodySource {
+    /// The size up to which a response goes out with its head, and needs no reservation meanwhile.
+    static let smallSize: UInt64 = 128 << 10
+
+    private let read: () async throws -> ByteBuffer?
+    private let loop: Loop
+    private var memory: TransferMemory.Share?
+
+    init(_ context: CallContext, _ read: @escaping () async throws -> ByteBuffer?) {
+        self.read = read
+        loop = context.cluster.loop
+        memory = context.memory
+    }
+
+    func next(_ then: @escaping (Result<ByteBuffer?, any Error>) -> Void) {
+        let work = OnLoop((read: read, then: then), on: loop)
+        loop.spawn {
+            do {
+                let piece = try await work.here.read()
+                work.here.then(.success(piece))
+            } catch {
+                work.here.then(.failure(error))
+            }
+        }
+    }
+
+    func finished() { memory = nil }
+}

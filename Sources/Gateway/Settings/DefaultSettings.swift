@@ -1,0 +1,42 @@
+import HTTPServer
+
+/// Answers a read of a setting that the gateway lacks, as S3 does where it was never set.
+enum DefaultSettings {
+    private static let errors = [
+        "encryption": "ServerSideEncryptionConfigurationNotFoundError",
+        "object-lock": "ObjectLockConfigurationNotFoundError",
+        "ownershipControls": "OwnershipControlsNotFoundError",
+        "publicAccessBlock": "NoSuchPublicAccessBlockConfiguration",
+        "replication": "ReplicationConfigurationNotFoundError", "tagging": "NoSuchTagSet",
+        "website": "NoSuchWebsiteConfiguration",
+    ]
+    private static let emptyList: StaticString = "<IsTruncated>false</IsTruncated>"
+    private static let documents: [String: (root: StaticString, content: StaticString)] = [
+        "location": ("LocationConstraint", ""), "versioning": ("VersioningConfiguration", ""),
+        "accelerate": ("AccelerateConfiguration", ""),
+        "logging": ("BucketLoggingStatus", ""), "notification": ("NotificationConfiguration", ""),
+        "requestPayment": ("RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>"),
+        "analytics": ("ListBucketAnalyticsConfigurationResult", emptyList),
+        "inventory": ("ListInventoryConfigurationsResult", emptyList),
+        "metrics": ("ListMetricsConfigurationsResult", emptyList),
+        "intelligent-tiering": ("ListBucketIntelligentTieringConfigurationsOutput", emptyList),
+    ]
+
+    static let ofBuckets = Array(errors.keys) + documents.keys
+    static let ofObjects = ["tagging", "retention", "legal-hold"]
+
+    static func response(to call: S3Call) throws -> S3Response {
+        guard call.name.isEmpty else {
+            guard call.query["tagging"] != nil else {
+                throw S3Error.invalidRequest("Bucket is missing Object Lock Configuration")
+            }
+            return .document("Tagging") { $0.group("TagSet") { _ in } }
+        }
+        let name = ofBuckets.first { call.query[$0] != nil } ?? ""
+        guard let (root, content) = documents[name], call.query["id"] == nil else {
+            throw S3Error(
+                404, errors[name] ?? "NoSuchConfiguration", "the bucket has no setting \(name)")
+        }
+        return .document(root) { $0.add(markup: content) }
+    }
+}

@@ -1,0 +1,64 @@
+import Model
+
+/// Reads the one kind of bucket policy that the gateway obeys: that everyone may read or list.
+enum PublicPolicy {
+    private static let unsupported = S3Error.notImplemented(
+        "this policy, but only one that allows s3:GetObject or s3:ListBucket to the principal * without conditions"
+    )
+
+    /// Returns the identity that has what the policy grants to everyone.
+    static func grantee(of document: [UInt8], for bucket: BucketName) throws -> Identity {
+        guard let policy = JSONTree(parsing: document)?.fields,
+            let statements = policy["Statement"]?.items, !statements.isEmpty,
+            Set(policy.keys).isSubset(of: ["Version", "Id", "Statement"])
+        else { throw malformed("a policy must be JSON with a Statement") }
+        return Identity(
+            name: Identity.nobody.name,
+            grants: try statements.flatMap { try grants(of: $0.fields, for: bucket) })
+    }
+
+    private static func grants(of statement: [String: JSONTree], for bucket: BucketName) throws
+        -> [Identity.Grant]
+    {
+        let all = JSONTree.text("*")
+        guard
+            Set(statement.keys).subtracting(["Sid"]) == [
+                "Effect", "Principal", "Action", "Resource",
+            ],
+            statement["Effect"] == .text("Allow"),
+            [all, .object(["AWS": all]), .object(["AWS": .list([all])])].contains(
+                statement["Principal"])
+        else { throw unsupported }
+        let actions = Set((statement["Action"]?.items ?? []).map { $0.text?.lowercased() ?? "" })
+        guard
+            actions.isSubset(of: [
+                "s3:getobject", "s3:getobjectversion", "s3:listbucket", "s3:getbucketlocation",
+            ])
+        else { throw unsupported }
+        var grants: [Identity.Grant] = []
+        let own = "arn:aws:s3:::\(bucket)"
+        for resource in (statement["Resource"]?.items ?? []).map({ $0.text ?? "" }) {
+            guard resource == own || resource.utf8.starts(with: "\(own)/".utf8) else {
+                throw malformed("a Resource must be \(own), or begin with \(own)/")
+            }
+            let rest = String(decoding: resource.utf8.dropFirst(own.utf8.count), as: UTF8.self)
+            guard !rest.contains("?"), !rest.contains("${"),
+                let grant = Identity.Grant("\(rest.isEmpty ? "List" : "Read"):\(bucket)\(rest)")
+            else {
+                throw S3Error.notImplemented("patterns in a Resource, other than one * at its end")
+            }
+            if actions.contains(rest.isEmpty ? "s3:listbucket" : "s3:getobject") {
+                grants.append(grant)
+            }
+        }
+        guard !grants.isEmpty || actions == ["s3:getbucketlocation"] else {
+            throw malformed(
+                "no Action applies to the Resource: s3:GetObject needs one such as \(own)/*")
+        }
+        return grants
+    }
+
+    private static func malformed(_ message: String) -> S3Error {
+        S3Error(400, "MalformedPolicy", message)
+    }
+}

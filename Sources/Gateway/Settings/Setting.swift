@@ -1,0 +1,32 @@
+import Buckets
+import Model
+
+/// A document that a bucket can have; the raw value is its parameter, and its stored name.
+enum Setting: String, CaseIterable {
+    case cors, lifecycle, policy
+
+    var absence: S3Error {
+        let code =
+            switch self {
+            case .cors: "NoSuchCORSConfiguration"
+            case .lifecycle: "NoSuchLifecycleConfiguration"
+            case .policy: "NoSuchBucketPolicy"
+            }
+        return S3Error(404, code, "the bucket has no setting \(self)")
+    }
+
+    /// Returns the text to store for a client's document, or throws unless the gateway obeys all of it.
+    func checked(_ document: [UInt8], for bucket: BucketName) throws -> String {
+        switch self {
+        case .cors: return try CORSRules(document).text
+        case .lifecycle: return try LifecycleRules(document).text
+        case .policy:
+            _ = try PublicPolicy.grantee(of: document, for: bucket)
+            return String(decoding: document, as: UTF8.self)
+        }
+    }
+}
+
+extension BucketConfiguration {
+    subscript(setting: Setting) -> [UInt8]? { self[setting.rawValue].map { Array($0.utf8) } }
+}

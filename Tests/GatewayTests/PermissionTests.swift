@@ -1,0 +1,86 @@
+import Bytes
+import HTTPServer
+import Model
+import Testing
+
+@testable import Gateway
+
+/// Every operation with every kind of key.
+@Suite struct PermissionTests {
+    private static let keys = [
+        "reader": ["Read:pics"], "writer": ["Write:pics"], "lister": ["List"],
+        "owner": ["Admin:pi*"], "admin": ["Admin"],
+        "folder": ["Admin:pics/a/*"], "stranger": ["Admin:pic", "Admin:pics2"], "nobody": [],
+    ]
+
+    /// Each request with the keys that allow it, besides `owner` and `admin`; a policy can allow those with `public`.
+    private static let table = [
+        "GET /": "reader writer lister folder stranger",
+        "PUT /pics": "", "DELETE /pics": "",
+        "HEAD /pics": "reader writer lister folder public",
+        "GET /pics?location": "reader writer lister folder public",
+        "OPTIONS /pics/b": "reader writer lister folder stranger nobody",
+        "GET /pics?policy": "", "PUT /pics?lifecycle": "", "DELETE /pics?cors": "",
+        "GET /pics?acl": "reader", "GET /pics/a/b?acl": "reader folder",
+        "PUT /pics/b?acl": "writer",
+        "GET /pics": "lister public", "GET /pics?prefix=a/": "lister folder public",
+        "GET /pics?prefix=a": "lister public",
+        "GET /pics?versions": "lister", "GET /pics?uploads": "lister",
+        "POST /pics?delete": "writer folder",
+        "GET /pics/b": "reader", "HEAD /pics/a/b": "reader folder public",
+        "GET /pics/a/b?tagging": "reader folder",
+        "PUT /pics/b": "writer", "PUT /pics/a/b": "writer folder",
+        "DELETE /pics/a/b": "writer folder", "POST /pics": "writer",
+        "PUT /pics/a/b?x-amz-copy-source=pics/b": "",
+        "PUT /pics/a/b?uploadId=1&x-amz-copy-source=pics/b": "",
+        "POST /pics/b?uploads": "writer", "PUT /pics/b?uploadId=1": "writer",
+        "GET /pics/a/b?uploadId=1": "writer folder",
+        "POST /pics/b?uploadId=1": "writer", "DELETE /pics/b?uploadId=1": "writer",
+    ]
+
+    private func call(_ line: String) throws -> S3Call {
+        guard
+            case .head(let request, _) = HTTPHeadParser.parse(
+                ByteBuffer(string: "\(line) HTTP/1.1\r\nHost: a\r\n\r\n"))
+        else {
+            throw S3Error.invalidRequest(line)
+        }
+        return try S3Call(request, domains: [])
+    }
+
+    private func allows(_ line: String, _ key: String, isPublic: Bool) throws -> Bool {
+        let policy = """
+            {"Statement": {"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:ListBucket"],
+            "Resource": ["arn:aws:s3:::pics", "arn:aws:s3:::pics/a/*"]}}
+            """
+        let everyone = try PublicPolicy.grantee(
+            of: Array(policy.utf8), for: #require(BucketName("pics")))
+        let identity = Identity(
+            name: key, grants: try #require(Self.keys[key]).compactMap { Identity.Grant($0) })
+        let call = try call(line)
+        let operation = try Operation(call)
+        return (try? identity.authorize(operation, call, everyone: isPublic ? everyone : .nobody))
+            != nil
+    }
+
+    @Test func theTableHasEveryOperation() throws {
+        #expect(Set(try Self.table.keys.map { try Operation(call($0)) }) == Set(Operation.allCases))
+    }
+
+    @Test(arguments: keys.keys.sorted(), [false, true]) func aKeyAllowsWhatTheTableSays(
+        key: String, isPublic: Bool
+    ) throws {
+        for (line, listed) in Self.table {
+            let allowed = "owner admin \(listed)".split(separator: " ")
+            let expected = allowed.contains(key[...]) || (isPublic && allowed.contains("public"))
+            #expect(try allows(line, key, isPublic: isPublic) == expected, "\(line)")
+        }
+    }
+
+    @Test func aPolicyOpensTheSourceOfACopyButNotItsTarget() throws {
+        let line = "PUT /pics/a/c?x-amz-copy-source=pics/a/b"
+        #expect(try allows(line, "writer", isPublic: true))
+        #expect(try !allows(line, "writer", isPublic: false))
+        #expect(try !allows(line, "reader", isPublic: true))
+    }
+}
