@@ -39,7 +39,8 @@ struct S3Error: Error, Equatable {
         }
         return S3Error(
             403, wrongSignatureCode,
-            "check the secret key, and that no proxy changes the request: the gateway saw \(call.http.method) for the host "
+            "check the secret key, and that no proxy changes the request: the gateway saw "
+                + "\(call.http.method) for the host "
                 + "\(quoted(call["host"] ?? "")) and the path \(quoted(call.http.path)), with the headers "
                 + quoted(call.sentHeaders.items.map(\.name).joined(separator: " ")))
     }

@@ -6,6 +6,8 @@ final class TransferMemory: Sendable {
     final class Share {
         private let memory: TransferMemory
         private var bytes: UInt64 = 0
+        /// Requests without a signature leave a quarter, so that a popular object cannot stop uploads.
+        var isSigned = false
 
         init(of memory: TransferMemory) { self.memory = memory }
 
@@ -13,7 +15,8 @@ final class TransferMemory: Sendable {
 
         func take(_ count: UInt64) throws {
             // Large transfers leave a tenth, so that slow ones cannot keep small ones out.
-            let limit = count > 64 << 10 ? TransferMemory.limit / 10 * 9 : TransferMemory.limit
+            let all = isSigned ? TransferMemory.limit : TransferMemory.limit / 4 * 3
+            let limit = count > 64 << 10 ? all / 10 * 9 : all
             try memory.used.withLock { used in
                 guard used + count <= limit else {
                     throw S3Error(503, "SlowDown", "the gateway has too many transfers")
@@ -27,4 +30,7 @@ final class TransferMemory: Sendable {
     private static let limit: UInt64 = 1 << 30
 
     private let used = Mutex<UInt64>(0)
+
+    /// The most bytes that a new download reads at a time, which are few once many transfers run.
+    var pieceLimit: UInt64 { used.withLock { $0 } < Self.limit / 8 ? .max : 256 << 10 }
 }

@@ -23,36 +23,44 @@ package struct Upkeep: Sendable {
     }
 
     /// Applies each bucket's lifecycle rules once a day and after a change, until the task is cancelled.
-package func expire() async {
-var done: [BucketName: (midnight: UInt64, version: UInt64)] = [:]
-var pause = min(period, .seconds(60))
-while (try? await cluster.sleep(exchange(&pause, with: period))) != nil {
-let midnight = cluster.wallClock / 86_400_000 * 86_400
-done = done.filter { $0.value.midnight == midnight }
-for name in (try? await BucketLife.all(cluster)) ?? [] {
-await attempt(name, "checked for expired objects") {
-let bucket = Bucket(name, cluster, cache)
-let stored = try await BucketConfiguration(of: bucket)
-guard let rules = stored[.lifecycle], done[name]?.version != stored.version else { return }
-var isDone = true
-for expiry in try LifecycleRules(rules).expiries {
-let counts = try await expiry.apply(to: bucket, at: midnight, version: stored.version)
-isDone = isDone && counts.postponed == 0
-guard counts != (0, 0) else { continue }
-logger.info("lifecycle rule applied", metadata: ["bucket": "\(name)", "removed": "\(counts.removed)", "postponed": "\(counts.postponed)"])
-}
-if isDone { done[name] = (midnight, stored.version) }
-}
-}
-}
-}
+    package func expire() async {
+        var done: [BucketName: (midnight: UInt64, version: UInt64)] = [:]
+        var pause = min(period, .seconds(60))
+        while (try? await cluster.sleep(exchange(&pause, with: period))) != nil {
+            let midnight = cluster.wallClock / 86_400_000 * 86_400
+            done = done.filter { $0.value.midnight == midnight }
+            for name in (try? await BucketLife.all(cluster)) ?? [] {
+                await attempt(name, "checked for expired objects") {
+                    let bucket = Bucket(name, cluster, cache)
+                    let stored = try await BucketConfiguration(of: bucket)
+                    guard let rules = stored[.lifecycle], done[name]?.version != stored.version
+                    else { return }
+                    var isDone = true
+                    for expiry in try LifecycleRules(rules).expiries {
+                        let counts = try await expiry.apply(
+                            to: bucket, at: midnight, version: stored.version)
+                        isDone = isDone && counts.postponed == 0
+                        guard counts != (0, 0) else { continue }
+                        let metadata = [
+                            "bucket": "\(name)", "removed": "\(counts.removed)",
+                            "postponed": "\(counts.postponed)",
+                        ]
+                        logger.info("lifecycle rule applied", metadata: metadata)
+                    }
+                    if isDone { done[name] = (midnight, stored.version) }
+                }
+            }
+        }
+    }
 
-/// How often the gateway looks for work.
-private var period: Duration { interval > .zero ? min(interval, .seconds(3600)) : .seconds(3600) }
+    /// How often the gateway looks for work.
+    private var period: Duration {
+        interval > .zero ? min(interval, .seconds(3600)) : .seconds(3600)
+    }
 
-/// Sweeps the buckets that are due, with one wait for many of them, until the task is cancelled.
-package func sweep() async {
-while interval > .zero, (try? await cluster.sleep(period)) != nil {
+    /// Sweeps the buckets that are due, with one wait for many of them, until the task is cancelled.
+    package func sweep() async {
+        while interval > .zero, (try? await cluster.sleep(period)) != nil {
             var sweeps: [Sweep] = []
             var noted = 0
             for name in (try? await BucketLife.all(cluster)) ?? [] where noted < Self.notedLimit {
@@ -74,7 +82,8 @@ while interval > .zero, (try? await cluster.sleep(period)) != nil {
         }
     }
 
-    private func attempt(_ name: BucketName, _ verb: String, _ step: () async throws -> Void) async {
+    private func attempt(_ name: BucketName, _ verb: String, _ step: () async throws -> Void) async
+    {
         do {
             try Task.checkCancellation()
             try await step()

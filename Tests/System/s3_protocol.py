@@ -9,17 +9,21 @@
     checksums  those of uploads in parts and of copies, and a body without a length
     expiry     lifecycle rules delete old objects, and no others
     images     the image parameters
+    crowd      hundreds of slow downloads leave room for other transfers
+    browser    Chromium uses signed URLs and a form from another origin
     client     the AWS command line syncs a tree there and back
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
 import base64
+import contextlib
 import hashlib
 import hmac
 import json
 import os
 import shutil
+import socket
 import struct
 import subprocess
 import sys
@@ -31,6 +35,7 @@ from urllib.parse import quote, urlencode
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
+from browser import Browser
 from bucket_files import write_bucket
 from cells import check
 from harness import LOOPBACK
@@ -54,13 +59,27 @@ def claim(key="admin", age=0):
     return {"X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Credential": f"{key}/{stamp[:8]}/us-east-1/s3/aws4_request", "X-Amz-Date": stamp}
 
 
+def signed_url(s3, method, path, age=0):
+    fields = claim(age=age) | {"X-Amz-Expires": 600, "X-Amz-SignedHeaders": "host"}
+    request = "\n".join([method, path, urlencode(fields), f"host:{LOOPBACK}:{s3.port}\n", "host", "UNSIGNED-PAYLOAD"])
+    return f"{path}?{urlencode(fields)}&X-Amz-Signature={s3.sign(fields['X-Amz-Date'], [sha256(request.encode())])}"
+
+
+def signed_form(conditions, signer="admin", age=0):
+    fields = claim(signer)
+    conditions = [{"bucket": "pics"}, *conditions, *({name: value} for name, value in fields.items())]
+    document = encoded(json.dumps({"expiration": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + 600 - age)), "conditions": conditions}).encode())
+    code = f"AWS4{signer}-secret".encode()
+    for step in [*fields["X-Amz-Credential"].split("/")[1:], document]:
+        code = hmac.digest(code, step.encode(), "sha256")
+    return fields | {"key": "in/${filename}", "policy": document, "x-amz-signature": code.hex()}
+
+
 def urls(lab, _):
     s3, path = lab.begin(), quote("/pics/a b+\u00e9")
 
     def current(method, age=0):
-        fields = claim(age=age) | {"X-Amz-Expires": 600, "X-Amz-SignedHeaders": "host"}
-        request = "\n".join([method, path, urlencode(fields), f"host:{LOOPBACK}:{s3.port}\n", "host", "UNSIGNED-PAYLOAD"])
-        return f"{path}?{urlencode(fields)}&X-Amz-Signature={s3.sign(fields['X-Amz-Date'], [sha256(request.encode())])}"
+        return signed_url(s3, method, path, age)
 
     def legacy(method, age=0):
         end = int(time.time()) + 600 - age
@@ -86,14 +105,9 @@ def forms(lab, random):
     s3, data = lab.begin(), random.randbytes(4 * MIB)
 
     def post(content=b"wrong", signer="admin", age=0, path="/pics", cut=None, **changes):
-        fields = claim(signer)
-        conditions = [{"bucket": "pics"}, ["starts-with", "$key", "in/"], ["starts-with", "$Content-Type", "image/"], ["content-length-range", 2, len(data)],
-                      ["starts-with", "$success_action_redirect", ""], ["starts-with", "$tagging", ""], *({name: value} for name, value in fields.items())]
-        policy = encoded(json.dumps({"expiration": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + 600 - age)), "conditions": conditions}).encode())
-        code = f"AWS4{signer}-secret".encode()
-        for step in [*fields["X-Amz-Credential"].split("/")[1:], policy]:
-            code = hmac.digest(code, step.encode(), "sha256")
-        fields |= {"key": "in/${filename}", "Content-Type": "image/png", "policy": policy, "x-amz-signature": code.hex(), **changes}
+        conditions = [["starts-with", "$key", "in/"], ["starts-with", "$Content-Type", "image/"], ["content-length-range", 2, len(data)],
+                      ["starts-with", "$success_action_redirect", ""], ["starts-with", "$tagging", ""]]
+        fields = signed_form(conditions, signer, age) | {"Content-Type": "image/png", **changes}
         head = "".join(f'--boundary\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n' for name, value in fields.items() if value is not None)
         body = f'{head}--boundary\r\nContent-Disposition: form-data; name="file"; filename="a.png"\r\n\r\n'.encode() + content + b"\r\n--boundary--\r\n"
         return s3.fetch("POST", path, body[:cut], {"Content-Type": "multipart/form-data; boundary=boundary"})
@@ -147,6 +161,11 @@ def public(lab, _):
     time.sleep(1)
     check(stranger.get("pics/open/a") == b"a" and s3.get("pics", query={"policy": ""}) == policy(), "the policy is not in effect")
     stranger.expect("AccessDenied", "GET", "pics/closed"), stranger.expect("NoSuchKey", "GET", "pics/open/../closed")
+    listing = policy(Action="s3:ListBucket", Resource="arn:aws:s3:::pics", Condition={"StringEquals": {"s3:prefix": ["open"]}})
+    s3.expect(204, "PUT", "pics", listing, {"policy": ""})
+    check(S3(s3.port, None).names("pics", prefix="open") == ["open/a"], "a public prefix cannot be listed")
+    S3(s3.port, None).expect("AccessDenied", "GET", "pics", query={"prefix": "o"})
+    s3.expect(204, "PUT", "pics", policy(), {"policy": ""})
     for path in "pics/closed", "pics/open/a", "pics":
         s3.expect(204, "DELETE", path)
     s3.put("pics"), s3.put("pics/open/a"), time.sleep(1)
@@ -165,12 +184,13 @@ def refusals(lab, _):
     s3 = lab.begin()
     for changes in {"Effect": "Deny"}, {"Action": "s3:*"}, {"Principal": {"AWS": "shop"}}, {"Condition": {"Bool": {"a": True}}}, {"Resource": "arn:aws:s3:::pics/*.png"}:
         s3.expect("NotImplemented", "PUT", "pics", policy(**changes), {"policy": ""})
-    for document in b"{", policy(Resource="arn:aws:s3:::pics*"), policy(Resource="arn:aws:s3:::pics"):
+    for document in b"{", policy().replace(b'"Action"', b'"Effect": "Deny", "Action"'), policy(Resource="arn:aws:s3:::pics*"), policy(Resource="arn:aws:s3:::pics"):
         s3.expect("MalformedPolicy", "PUT", "pics", document, {"policy": ""})
     for text, result in {rule("<Tag/>"): "NotImplemented", rule("<And><Prefix>a</Prefix><ObjectSizeLessThan>1</ObjectSizeLessThan></And>"): "NotImplemented",
                          rule(more="<Transition/>"): "NotImplemented", rule().replace("Days", "Date"): "NotImplemented", rule("logs/"): "MalformedXML",
                          rule(more="<Prefix>a</Prefix>"): "MalformedXML", rule("<Prefix><a>b</a></Prefix>"): "MalformedXML", rule(days=0): "InvalidArgument"}.items():
         s3.expect(result, "PUT", "pics", lifecycle(text), {"lifecycle": ""})
+    s3.expect("InvalidArgument", "PUT", "pics/a", query={"x-amz-meta-a": "two\nlines"})
     for name, status in {"policy": 404, "lifecycle": 404, "encryption": 404, "object-lock": 404, "website": 404, "versioning": 200, "logging": 200, "notification": 200}.items():
         if name not in ("policy", "lifecycle"):
             s3.expect("NotImplemented", "PUT", "pics", b"<a/>", {name: ""})
@@ -209,7 +229,11 @@ def expiry(lab, _):
     s3 = S3(lab.gateway("-sweepInterval=1s").port)
     lab.wait("the bucket", lambda: s3.put("many/000000007", b"new"))
     s3.put("many", lifecycle(rule(status="Disabled"), rule(days=4), rule("<Prefix>0000000</Prefix>", days=2)), query={"lifecycle": ""})
-    lab.wait("the expiry", lambda: "removed=99" in lab.nodes[-1].log())
+    # Servers that find only old files at their start cannot tell that their clock is right.
+    lab.wait("the servers to doubt the date", lambda: "postponed=99 removed=0" in lab.nodes[-1].log())
+    for server in servers:
+        lab.request(server.port, "/clock/confirm", "POST", b"")
+    lab.wait("the expiry", lambda: "postponed=0" in lab.nodes[-1].log())
     check(s3.names("many") == [f"{number:09}" for number in [7, *range(100, 130)]], "the wrong objects have expired")
 
 
@@ -228,6 +252,46 @@ def images(lab, random):
     check(s3.get("pics/a", query=query) == b"text", "the thumbnail outlives its object")
 
 
+def crowd(lab, random):
+    lab.keys(anonymous=["Read"])
+    s3, data = lab.begin(), random.randbytes(12 * MIB + 1)
+    s3.put("pics/video", data)
+    with contextlib.ExitStack() as readers:
+        for number in range(500):
+            reader = readers.enter_context(socket.socket())
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            reader.connect((LOOPBACK, s3.port))
+            reader.sendall(b"GET /pics/video HTTP/1.1\r\nHost: a\r\n\r\n")
+            check(reader.recv(12) == b"HTTP/1.1 200", f"reader {number} is refused")
+        s3.put("pics/new", data)
+        check(s3.expect(206, "GET", "pics/new", headers={"range": "bytes=1-"}).body == data[1:], "a download in small pieces is wrong")
+
+
+def browser(lab, _):
+    s3 = lab.begin()
+    s3.put("pics/page", b"<p>An application", headers={"content-type": "text/html"})
+    s3.expect(204, "PUT", "pics", policy(Resource="arn:aws:s3:::pics/page"), {"policy": ""})
+    other = f"http://{LOOPBACK}:{s3.port}"
+    script = f"""(async () => {{
+        const form = new FormData();
+        for (const [name, value] of Object.entries({json.dumps(signed_form([["starts-with", "$key", "in/"]]))})) form.append(name, value);
+        form.append("file", new File(["by form"], "\u00e9.txt"));
+        const put = await fetch("{other}{signed_url(s3, "PUT", "/pics/a")}", {{method: "PUT", body: new Blob(["by URL"], {{type: "image/png"}})}});
+        const post = await fetch("{other}/pics", {{method: "POST", body: form}});
+        return [put.headers.get("ETag"), post.status, await (await fetch("{other}{signed_url(s3, "GET", "/pics/a")}")).text()];
+    }})().catch(error => error.name)"""
+    with contextlib.closing(Browser()) as page:
+        def run():
+            return page.call("Runtime.evaluate", expression=script, awaitPromise=True, returnByValue=True)["result"]["value"]
+        page.open(f"http://{LOOPBACK}:{lab.gateway().port}/pics/page")
+        check(run() == "TypeError" and s3.names("pics") == ["page"], "a page may upload without a rule")
+        methods = "".join(f"<AllowedMethod>{method}</AllowedMethod>" for method in ("GET", "PUT", "POST"))
+        s3.put("pics", f"<CORSConfiguration><CORSRule><AllowedOrigin>http://{LOOPBACK}:*</AllowedOrigin>{methods}<AllowedHeader>*</AllowedHeader>"
+               "<ExposeHeader>ETag</ExposeHeader></CORSRule></CORSConfiguration>".encode(), query={"cors": ""})
+        check((found := run()) == [f'"{hashlib.md5(b"by URL").hexdigest()}"', 204, "by URL"], f"the page gets {found}")
+    check(s3.get("pics/in/\u00e9.txt") == b"by form", "the form's file has changed")
+
+
 def client(lab, random):
     s3 = lab.begin()
     shutil.copytree(ROOT / "docs", lab.base / "tree")
@@ -239,4 +303,4 @@ def client(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-protocol", __doc__, [urls, forms, cors, public, refusals, checksums, expiry, images, client], GatewayCluster)
+    run_scenarios("s3-protocol", __doc__, [urls, forms, cors, public, refusals, checksums, expiry, images, crowd, browser, client], GatewayCluster)

@@ -29,18 +29,22 @@ package struct BucketObject: Sendable {
     }
 
     /// Begins to read the range that `select` chooses of the current version.
-    package func get(_ select: (NameRecord) throws -> Range<UInt64>) async throws -> ObjectReader {
+    package func get(pieceLimit: UInt64 = .max, _ select: (NameRecord) throws -> Range<UInt64>)
+        async throws -> ObjectReader
+    {
         var record = try await head()
         for _ in 1..<Self.readAttempts {
             do {
-                return try await ObjectReader(select(record), of: record, in: bucket)
+                return try await ObjectReader(
+                    select(record), of: record, in: bucket, pieceLimit: pieceLimit)
             } catch let error as BucketError where error.kind == .failed {
                 guard exchange(&record, with: try await head()).tag != record.tag else {
                     throw error
                 }
             }
         }
-        return try await ObjectReader(select(record), of: record, in: bucket)
+        return try await ObjectReader(
+            select(record), of: record, in: bucket, pieceLimit: pieceLimit)
     }
 
     package func put(

@@ -7,6 +7,7 @@ package final class ObjectReader: ObjectSource {
     package let record: NameRecord
     package let range: Range<UInt64>
     private let bucket: Bucket
+    private let pieceLimit: UInt64
     private var extents: ArraySlice<Extent>
     /// Where the next read begins, from the start of the first of ``extents``.
     private var offset: UInt64
@@ -14,11 +15,14 @@ package final class ObjectReader: ObjectSource {
     private var fetched = ByteBuffer()
 
     /// Fetches the first chunk, so that most failures come before the response has begun.
-    package init(_ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket) async throws {
+    package init(
+        _ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket, pieceLimit: UInt64 = .max
+    ) async throws {
         precondition(range.upperBound <= record.size, "the range lies within the object")
         self.record = record
         self.range = range
         self.bucket = bucket
+        self.pieceLimit = pieceLimit
         extents = record.extents[...]
         offset = range.lowerBound
         unfetched = UInt64(range.count)
@@ -38,7 +42,8 @@ package final class ObjectReader: ObjectSource {
         }
         guard unfetched > 0, let extent = extents.first else { return nil }
         let (chunk, start) = offset.quotientAndRemainder(dividingBy: extent.chunkSize)
-        let count = min(unfetched, extent.chunkSize - start, UInt64(extent.size) - offset)
+        let count = min(
+            unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset)
         let id = extent.first
         let bytes = try await bucket.call(
             .readFile(

@@ -69,7 +69,7 @@ struct Identity: Sendable {
         }
         switch operation {
         case .preflight: break
-        case .listObjects where everyone.may(.list, bucket): break
+        case .listObjects where everyone.may(.list, bucket, request.bytes("prefix")): break
         case .getObject where everyone.may(.read, bucket, request.name): break
         case .listBuckets, .headBucket, .getDefault:
             guard knows(bucket) || everyone.knows(bucket) else { throw refusal(.read, bucket) }

@@ -44,6 +44,10 @@ enum LegacyURL {
                 return owner
             }
         }
-        throw S3Error.wrongSignature(of: call)
+        var error = S3Error.wrongSignature(of: call)
+        if call["content-type"] != nil {
+            error.message += "; a URL with Signature V2 must be signed for its Content-Type"
+        }
+        throw error
     }
 }

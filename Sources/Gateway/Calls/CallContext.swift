@@ -33,7 +33,7 @@ final class CallContext {
     let cluster: ClusterLink.OnLoop
     private let stream: BodyStream
     /// Who has signed the request, in whichever way.
-    private(set) var signer: Identity?
+    private(set) var signer: Identity? { didSet { memory.isSigned = signer != nil } }
     private var signature: Signature?
     private var form: (body: FormBody, lengths: ClosedRange<UInt64>)?
 
@@ -79,7 +79,8 @@ final class CallContext {
         let isSecure = stream.isEncrypted || call.sentHeaders["x-forwarded-proto"] == "https"
         let bucket = call.isVirtualHost ? "" : "/\(call.bucket?.description ?? "")"
         return
-            "\(isSecure ? "https" : "http")://\(call.sentHeaders["host"] ?? "")\(bucket)/\(PercentEncoding.path(call.name))"
+            "\(isSecure ? "https" : "http")://\(call.sentHeaders["host"] ?? "")\(bucket)/"
+            + PercentEncoding.path(call.name)
     }
 
     /// Reserves the memory for passing on content of this length.

@@ -68,7 +68,8 @@ struct ObjectCalls {
             response = S3Response(status: 303)
             let base = target.prefix { $0 != "#" }
             location =
-                "\(base)\(base.contains("?") ? "&" : "?")bucket=\(object.bucket.name)&key=\(PercentEncoding.path(object.name))&etag=%22\(record.etag)%22\(target[base.endIndex...])"
+                "\(base)\(base.contains("?") ? "&" : "?")bucket=\(object.bucket.name)"
+                + "&key=\(PercentEncoding.path(object.name))&etag=%22\(record.etag)%22\(target[base.endIndex...])"
         } else if call["success_action_status"] == "201" {
             response = .document("PostResponse", hasNamespace: false) {
                 $0.add("Location", location)

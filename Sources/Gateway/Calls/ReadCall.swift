@@ -71,10 +71,11 @@ struct ReadCall {
 
     private func getAsStored() async throws -> S3Response {
         var response = S3Response()
-        let reader = try await object.get { record in
+        let pieceLimit = context.shared.memory.pieceLimit
+        let reader = try await object.get(pieceLimit: pieceLimit) { record in
             let range: Range<UInt64>
             (response, range) = try head(of: record)
-            try context.reserve(forContent: UInt64(range.count))
+            try context.reserve(forContent: min(pieceLimit, UInt64(range.count)))
             return range
         }
         guard reader.length > 0 else { return response }

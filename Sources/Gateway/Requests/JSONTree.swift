@@ -8,9 +8,11 @@ enum JSONTree: Decodable, Equatable {
 
     private static let depthLimit = 8
 
+    /// Returns `nil` also if an object has a name twice, of which the decoder would drop one.
     init?(parsing bytes: [UInt8]) {
         guard String(validating: bytes, as: UTF8.self) != nil,
-            let tree = try? JSONDecoder().decode(Self.self, from: Data(bytes))
+            let tree = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
+            tree.fieldCount == Self.colons(in: bytes)
         else { return nil }
         self = tree
     }
@@ -29,6 +31,24 @@ enum JSONTree: Decodable, Equatable {
             self = .list(list)
         } else {
             self = .object(try value.decode([String: Self].self))
+        }
+    }
+
+    private static func colons(in bytes: [UInt8]) -> Int {
+        var isQuoted = false
+        var isEscaped = false
+        return bytes.count { byte in
+            if byte == UInt8(ascii: "\""), !isEscaped { isQuoted.toggle() }
+            isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
+            return byte == UInt8(ascii: ":") && !isQuoted
+        }
+    }
+
+    private var fieldCount: Int {
+        switch self {
+        case .text: 0
+        case .list(let items): items.reduce(0) { $0 + $1.fieldCount }
+        case .object(let fields): fields.values.reduce(fields.count) { $0 + $1.fieldCount }
         }
     }
 

@@ -26,7 +26,7 @@ enum Operation: CaseIterable {
         ("x-amz-server-side-encryption", []), ("x-amz-copy-source-server-side-encryption", []),
         ("x-amz-object-lock-", []), ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
         ("x-amz-grant-", []), ("x-amz-object-ownership", ["BucketOwnerEnforced"]),
-        ("x-amz-mfa", []),
+        ("x-amz-mfa", []), ("x-amz-meta-snowball-auto-extract", []),
         ("x-amz-expected-bucket-owner", [XMLWriter.owner]),
         ("x-amz-source-expected-bucket-owner", [XMLWriter.owner]),
         ("x-amz-tagging", ["COPY", "REPLACE"]), ("x-amz-website-redirect-location", []),

@@ -161,6 +161,14 @@ struct S3Call: Sendable {
                 400, "RequestHeaderSectionTooLarge",
                 "an object's headers can have \(Self.headerLimit) bytes")
         }
+        // Forms and URLs can have text that no response could carry in a header.
+        for (name, value) in stored
+        where !name.utf8.allSatisfy(\.isTokenByte)
+            || value.utf8.contains(where: { $0 < 0x20 && !$0.isBlank })
+        {
+            throw S3Error.invalidArgument(
+                "\(name.debugDescription) must be a header's name, with a value of one line")
+        }
         return stored.map(ObjectHeader.init)
     }
 }

@@ -3,7 +3,8 @@ import Model
 /// Reads the one kind of bucket policy that the gateway obeys: that everyone may read or list.
 enum PublicPolicy {
     private static let unsupported = S3Error.notImplemented(
-        "this policy, but only one that allows s3:GetObject or s3:ListBucket to the principal * without conditions"
+        "this policy, but only one that allows s3:GetObject or s3:ListBucket to the principal * "
+            + "with no condition but s3:prefix"
     )
 
     /// Returns the identity that has what the policy grants to everyone.
@@ -11,7 +12,7 @@ enum PublicPolicy {
         guard let policy = JSONTree(parsing: document)?.fields,
             let statements = policy["Statement"]?.items, !statements.isEmpty,
             Set(policy.keys).isSubset(of: ["Version", "Id", "Statement"])
-        else { throw malformed("a policy must be JSON with a Statement") }
+        else { throw malformed("a policy must be JSON with a Statement, and no field twice") }
         return Identity(
             name: Identity.nobody.name,
             grants: try statements.flatMap { try grants(of: $0.fields, for: bucket) })
@@ -22,7 +23,7 @@ enum PublicPolicy {
     {
         let all = JSONTree.text("*")
         guard
-            Set(statement.keys).subtracting(["Sid"]) == [
+            Set(statement.keys).subtracting(["Sid", "Condition"]) == [
                 "Effect", "Principal", "Action", "Resource",
             ],
             statement["Effect"] == .text("Allow"),
@@ -35,6 +36,8 @@ enum PublicPolicy {
                 "s3:getobject", "s3:getobjectversion", "s3:listbucket", "s3:getbucketlocation",
             ])
         else { throw unsupported }
+        let prefixes = try statement["Condition"].map(patterns)
+        guard prefixes == nil || actions == ["s3:listbucket"] else { throw unsupported }
         var grants: [Identity.Grant] = []
         let own = "arn:aws:s3:::\(bucket)"
         for resource in (statement["Resource"]?.items ?? []).map({ $0.text ?? "" }) {
@@ -42,12 +45,17 @@ enum PublicPolicy {
                 throw malformed("a Resource must be \(own), or begin with \(own)/")
             }
             let rest = String(decoding: resource.utf8.dropFirst(own.utf8.count), as: UTF8.self)
-            guard !rest.contains("?"), !rest.contains("${"),
-                let grant = Identity.Grant("\(rest.isEmpty ? "List" : "Read"):\(bucket)\(rest)")
-            else {
-                throw S3Error.notImplemented("patterns in a Resource, other than one * at its end")
+            guard actions.contains(rest.isEmpty ? "s3:listbucket" : "s3:getobject") else {
+                continue
             }
-            if actions.contains(rest.isEmpty ? "s3:listbucket" : "s3:getobject") {
+            for pattern in prefixes ?? [rest] {
+                guard !pattern.contains("?"), !pattern.contains("${"),
+                    let grant = Identity.Grant(
+                        "\(rest.isEmpty ? "List" : "Read"):\(bucket)\(pattern)")
+                else {
+                    throw S3Error.notImplemented(
+                        "patterns in a policy, other than one * at the end")
+                }
                 grants.append(grant)
             }
         }
@@ -56,6 +64,17 @@ enum PublicPolicy {
                 "no Action applies to the Resource: s3:GetObject needs one such as \(own)/*")
         }
         return grants
+    }
+
+    /// Returns what a condition lets everyone list; a longer prefix shows nothing that its own does not.
+    private static func patterns(of condition: JSONTree) throws -> [String] {
+        guard condition.fields.count == 1, let (test, values) = condition.fields.first,
+            ["StringEquals", "StringLike"].contains(test),
+            values.fields.count == 1, let prefixes = values.fields["s3:prefix"]?.items
+        else { throw unsupported }
+        return prefixes.compactMap(\.text).map {
+            test == "StringLike" && $0.hasSuffix("*") ? "/\($0)" : "/\($0)*"
+        }
     }
 
     private static func malformed(_ message: String) -> S3Error {

@@ -51,7 +51,7 @@ enum GatewayTargets {
         _ = try? CheckedBody(Pieces([], step: 1), of: call, nil, limit: 100)
         _ = Conditions(call)
         let range = try? call["range"].flatMap(RangeRequest.init)?.resolve(in: 100)
-        precondition(range?.upperBound ?? 0 <= 100, "a range beyond the object")
+        precondition((range?.upperBound ?? 0) <= 100, "a range beyond the object")
     }
 
     /// Requires a body to have the same content however it is cut.

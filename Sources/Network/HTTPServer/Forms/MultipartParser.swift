@@ -48,8 +48,8 @@ public struct MultipartParser: Sendable {
     /// The number of bytes of `input` already searched, so that a search can resume there.
     private var scanned = 0
     private var parts = 0
-/// Whether a part with a file name gets its field name too, which costs a second search.
-package var readsAllFieldNames = false
+    /// Whether a part with a file name gets its field name too, which costs a second search.
+    package var readsAllFieldNames = false
 
     /// Creates a parser for the `boundary` parameter of the content type, without the leading
     /// dashes.
@@ -61,7 +61,7 @@ package var readsAllFieldNames = false
         dashBoundary = delimiter[2..<text.writerIndex]
     }
 
-        /// Returns the boundary that a content type names, or `nil` if it is missing or unusable.
+    /// Returns the boundary that a content type names, or `nil` if it is missing or unusable.
     package static func boundary(in type: Span<UInt8>) -> String? {
         MediaParameters.value(of: "boundary", in: type).flatMap {
             (1...MultipartParser.boundaryLimit).contains($0.utf8.count) ? $0 : nil
@@ -79,7 +79,7 @@ package var readsAllFieldNames = false
         return end == all.upperBound || type[end] == 0x3b || type[end] == 0x2c || type[end] <= 0x20
     }
 
-/// Adds the next piece of the body.
+    /// Adds the next piece of the body.
     public mutating func feed(_ piece: ByteBuffer) {
         if input.readableBytes == 0 {
             input = piece
@@ -197,7 +197,11 @@ extension MultipartParser {
             guard end < MultipartParser.headersLimit else { throw .headersTooLong }
             let isEmpty = end == scanned || (end == scanned + 1 && bytes[scanned] == 0x0d)
             scanned = isEmpty ? 0 : end + 1
-            if isEmpty { return input.readSlice(length: end + 1).map { [readsAllFieldNames] in MultipartHeaders(block: $0, readsFieldName: readsAllFieldNames) } }
+            if isEmpty {
+                return input.readSlice(length: end + 1).map { [readsAllFieldNames] in
+                    MultipartHeaders(block: $0, readsFieldName: readsAllFieldNames)
+                }
+            }
         }
         guard bytes.count <= MultipartParser.headersLimit else { throw .headersTooLong }
         return nil
