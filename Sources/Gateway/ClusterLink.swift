@@ -43,7 +43,7 @@ package final class ClusterLink: Sendable {
 
     package func on(_ loop: Loop) -> OnLoop { OnLoop(link: self, loop: loop) }
 
-    func close() { http.shutdown() }
+    package func close() { http.shutdown() }
 
     private func message(_ request: HostRequest, to server: String) -> ClientRequest {
         let fields = request.encoded

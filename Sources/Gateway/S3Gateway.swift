@@ -9,8 +9,6 @@ import Sockets
 
 /// Serves S3 requests: it checks each one's signature and permission, and passes it to its handler.
 package final class S3Gateway: RequestHandler {
-    /// How long a stop waits for the deletion of replaced chunks.
-    private static let cleanupGrace = Duration.seconds(3)
 
     private let cluster: ClusterLink
     private let shared: CallContext.Shared
@@ -31,15 +29,6 @@ package final class S3Gateway: RequestHandler {
     }
 
     package func replaceKeys(with new: KeyRing) { keys.withLock { $0 = new } }
-
-    /// Closes the connections to the cluster, once no more requests arrive.
-    package func stop() async {
-        let deadline = ContinuousClock.now + Self.cleanupGrace
-        while shared.cache.cleanups > 0, .now < deadline {
-            try? await Task.sleep(for: .milliseconds(10))
-        }
-        cluster.close()
-    }
 
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)

@@ -14,6 +14,7 @@ import Testing
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
         "completion fish", "mirror run", "mirror status", "tier list", "s3", "config s3",
+        "bucket list",
     ]
 
     private let cluster: AdminCluster
@@ -167,8 +168,12 @@ import Testing
         // Tests/System/tier.py has the dry runs that need a store.
         try preview("volume tier", "1", says: "has no object store", code: 1)
         try preview("tier prune", "", says: "no object store", code: 78)
-        // Tests/System/s3.py has the dry run that needs a bucket.
-        try preview("bucket sweep", "pics", says: "no bucket pics", code: 1)
+        // Tests/System/s3.py has the dry runs that need a bucket.
+        for command in ["sweep", "check", "delete"] {
+            try preview("bucket \(command)", "pics", says: "no bucket pics", code: 1)
+        }
+        try preview("bucket undelete", "-within=1h pics", says: "no bucket pics", code: 1)
+        try preview("bucket create", "pics", says: "would be created")
         try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")

@@ -9,6 +9,8 @@
     secure     TLS and tokens, with encoded data
     startup    one process, and the refusals to start
     restored   a backup repairs a damaged name and chunk, and gives a bucket no TTL
+    undeleted  `weed bucket` brings deleted objects back, and lists, creates and deletes buckets
+    repaired   the advice for outdated, damaged and unprotected names works
     stored     the stored bucket opens whole
     kills      the AWS command line syncs a tree and a file of S3_MEGABYTES there and back, while processes are killed
 
@@ -200,7 +202,7 @@ def isolation(lab, _):
     if lab.members(names) == [holder]:
         lab.run("volume move", f"-from={holder.address}", names)
     master = lab.leader()
-    other.kill(), master.kill(), shutil.rmtree(master.directory), master.start()
+    lab.stop(other), master.kill(), shutil.rmtree(master.directory), master.start()
     lab.wait("the data volume", lambda: lab.volumes("s3_pics"))
     check(lab.request(master.port, "/col/delete?collection=s3_pics").status == 406, "new masters delete a bucket's data")
 
@@ -220,8 +222,7 @@ def outage(lab, random):
     lab.wait("the sweep to ask", lambda: "weed bucket sweep -force pics" in gateway.log())
     lab.run("bucket sweep -dryRun pics", says="seem unused")
     check(lab.stored_bytes() > 1_000_000, "the files were deleted unasked")
-    command = next(text for text in printed_commands(gateway.log()) if "bucket sweep" in text)
-    lab.run(pasted(command).removeprefix("weed "), "-wait=1s")
+    follow(lab, gateway.log(), "bucket sweep", "-wait=1s")
     check(lab.stored_bytes() < 20_000 and S3(gateway.port).get("pics/new") == b"new", "the sweep has deleted the wrong files")
 
 
@@ -290,6 +291,60 @@ def restored(lab, _):
     for path in ("pics/b", "pics/c", "pics/damaged-name", "pics"):
         s3.expect(204, "DELETE", path)
     lab.run("restore -dir=backup -ttl=1m", code=1, says="leave out -ttl")
+    s3.put("pics"), lab.run("restore -dir=backup")
+    lab.wait("the second names volume", lambda: lab.run("status", code=1, says="several names volumes"))
+    lab.run("volume delete -yes", max(lab.volumes("s3names_"))), lab.healthy()
+    check(s3.get("pics/c") == b"old", "the restored bucket is wrong")
+
+
+def follow(lab, text, words, *more, **options):
+    """Runs the command with these words that a text suggests."""
+    return lab.run(pasted(next(line for line in printed_commands(text) if words in line)).removeprefix("weed "), *more, **options)
+
+
+def undeleted(lab, random):
+    s3, parts = lab.begin(servers=2), [random.randbytes(5 * MIB), b"end"]
+    query, document = s3.upload("pics/a/large", *parts, headers={"x-amz-meta-a": "b"})
+    s3.expect(200, "POST", "pics/a/large", document, query), s3.put("pics/a/empty"), s3.put("pics/a/reused", b"old"), s3.put("pics/b", b"b")
+    before = s3.get("pics", query={"prefix": "a/l"})
+    lab.run("bucket delete pics", code=1, says="has objects")
+    for name in s3.names("pics"):
+        s3.expect(204, "DELETE", f"pics/{name}")
+    s3.put("pics/a/reused", b"new"), time.sleep(2)
+    lab.run("bucket undelete -within=1s pics", says="0 restored")
+    lab.run("bucket undelete -within=1h -dryRun pics", says='"b": would be restored')
+    for count in 2, 0:
+        lab.run("bucket undelete -within=1h -prefix=a/ pics", says=f"{count} restored")
+    check(lab.stored_bytes() < 2 * 5 * MIB + 10_000, "an undelete has left unused files")
+    check([s3.get(f"pics/{name}") for name in s3.names("pics")] == [b"", b"".join(parts), b"new"], "the wrong objects are back")
+    part = s3.expect(206, "GET", "pics/a/large", query={"partNumber": 2})
+    check((part.body, part.headers["x-amz-meta-a"], s3.get("pics", query={"prefix": "a/l"})) == (b"end", "b", before), "the object's description has changed")
+    lab.run("bucket create more"), lab.run("bucket create gone"), lab.run("bucket delete gone")
+    lab.run("bucket list -o json", says=f'[{{"bucket":"more","objects":0,"bytes":0}},{{"bucket":"pics","objects":3,"bytes":{5 * MIB + 6}}}]')
+
+
+@follows("bucket check", "bucket check -repair")
+def repaired(lab, _):
+    s3 = lab.begin()
+    s3.put("pics/damaged-name", b"a"), s3.put("pics/b", b"damaged-chunk"), s3.put("pics/c", b"old")
+    lab.run("backup -dir=backup")
+    s3.put("pics/c", b"new")
+    (names,) = lab.volumes("s3names_")
+    lab.run("volume delete -yes", names), lab.run("restore -dir=backup", names), lab.healthy()
+    follow(lab, lab.run("bucket sweep -dryRun pics", code=1), "bucket check", says='"c": restored')
+    lab.stored_bytes()
+    lab.stop(server := lab.servers[0])
+    for path in server.directory.glob("s3*.dat"):
+        path.write_bytes(path.read_bytes().replace(b"damaged-", b"Damaged-"))
+    lab.join(server)
+    s3.expect("InternalError", "GET", "pics/b")
+    lab.run("bucket check pics", code=1, says="a damaged name: lost")
+    follow(lab, lab.wait("the advice", lambda: lab.run("status", code=1, says="bucket check")), "bucket check", says="2 removed")
+    lab.healthy(), s3.put("pics/damaged-name", b"again")
+    check([s3.get(f"pics/{name}") for name in s3.names("pics")] == [b"old", b"again"], "the wrong objects are left")
+    lab.add(1), lab.run("volume replication 001", *lab.volumes("s3_pics"))
+    follow(lab, lab.wait("the advice", lambda: lab.run("status", code=1, says="fewer replicas of names")), "volume replication")
+    lab.healthy()
 
 
 def stored(lab, _):
@@ -347,4 +402,4 @@ def kills(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3", __doc__, [objects, bodies, keys, isolation, outage, secure, startup, restored, stored, kills], GatewayCluster)
+    run_scenarios("s3", __doc__, [objects, bodies, keys, isolation, outage, secure, startup, restored, undeleted, repaired, stored, kills], GatewayCluster)

@@ -183,7 +183,7 @@ def full() -> list[Step]:
             "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
             "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
             "stored-formats": "Tests/System/stored_formats.py",
-            "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,stored",
+            "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
             "s3-protocol": "Tests/System/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),

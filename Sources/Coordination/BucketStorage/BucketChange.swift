@@ -22,18 +22,29 @@ package final class BucketChange: Sendable {
     package let content: NeedleContent?
     /// The tags of the record to replace and of the new one; `nil` for a file without conditions.
     private let tags: (expected: UInt64?, new: UInt64?)?
+    /// Whether the change deletes a record that cannot be read, and so has no tag.
+    private let needsDamage: Bool
     private let progress = Mutex(Progress())
 
     init(file id: FileID, _ bytes: ByteBuffer?) {
         self.id = id
         content = bytes.map(Self.content)
         tags = nil
+        needsDamage = false
     }
 
     init(record key: NeedleKey, in volume: VolumeID, expected: UInt64?, new: NameRecord?) {
         id = FileID(volume: volume, key: key, cookie: RecordKey.cookie)
         content = new.map { Self.content($0.encoded) }
         tags = (expected, new?.tag)
+        needsDamage = false
+    }
+
+    init(damagedRecord key: NeedleKey, in volume: VolumeID) {
+        id = FileID(volume: volume, key: key, cookie: RecordKey.cookie)
+        content = nil
+        tags = nil
+        needsDamage = true
     }
 
     private static func content(_ bytes: ByteBuffer) -> NeedleContent {
@@ -42,7 +53,7 @@ package final class BucketChange: Sendable {
         return content
     }
 
-    package var isConditional: Bool { tags != nil }
+    package var isConditional: Bool { tags != nil || needsDamage }
 
     /// Makes one attempt in the coordinator's replica.
     package func apply(
@@ -55,8 +66,12 @@ package final class BucketChange: Sendable {
             completion(note(result).map { ChangeReceipt() })
         }
         guard let content else {
-            return volume.delete(id.key, cookie: id.cookie, condition: condition) {
-                finish($0.map { _ in })
+            return volume.delete(id.key, cookie: id.cookie, condition: condition) { [self] result in
+                // Each attempt proves the damage anew, and no gateway can change a record while it lasts.
+                guard needsDamage, case .failure(.damaged) = result else {
+                    return finish(result.map { _ in })
+                }
+                volume.delete(id.key, cookie: id.cookie) { finish($0.map { _ in }) }
             }
         }
         volume.write(id.key, cookie: id.cookie, content, condition: condition) {

@@ -13,10 +13,6 @@ package final class BucketHost: Sendable {
     package typealias Submit =
         @Sendable (BucketChange, Volume) async -> ChangeOutcome<ChangeReceipt>
 
-    /// The number of index entries that one scan looks at.
-    private static let scanLimit = 4096
-    /// The size of records after which a scan ends.
-    private static let scanBytes: UInt64 = 2 << 20
     /// The number of deletes of one request that share a sync.
     private static let deleteWindow = 64
     private static let markerLifetime = Duration.milliseconds(20)
@@ -76,7 +72,12 @@ package final class BucketHost: Sendable {
         case .change(let key, let expected, let new):
             let change = BucketChange(record: key, in: volume.id, expected: expected, new: new)
             try await apply(change, to: volume, submit)
-        case .scan(let keys): return try await scan(keys, in: volume)
+        case .scan(let keys): return try await scan(keys, in: volume) { try $0.live() }
+        case .scanDeleted(let keys, let prefix, let since):
+            return try await scan(keys, in: volume) { try $0.deleted(prefix: prefix, since: since) }
+        case .scanDamaged(let keys): return try await scan(keys, in: volume) { try $0.damaged() }
+        case .discard(let key):
+            try await apply(BucketChange(damagedRecord: key, in: volume.id), to: volume, submit)
         case .list(let query):
             reply = try await indexes.list(query, in: volume)
             try requireCurrent(volume)
@@ -92,12 +93,13 @@ package final class BucketHost: Sendable {
             // A volume without the marker has taken no file of the bucket.
             guard try await isMarked(volume) else { break }
             (reply.keys, reply.next) = try await environment.run(in: volume) {
-                try volume.liveKeys(in: max(first, 1)...NeedleKey.max, limit: 16 * Self.scanLimit)
+                try volume.liveKeys(in: max(first, 1)...NeedleKey.max, limit: 16 * RecordScan.limit)
             }
         case .findMissing(let keys):
             try requireCurrent(volume)
             reply.keys = try await environment.run(in: volume) {
-                try keys.filter { try !volume.isLive($0) }
+                let damaged = Set(volume.damagedKeys)
+                return try keys.filter { try damaged.contains($0) || !volume.isLive($0) }
             }
         }
         return reply
@@ -164,24 +166,13 @@ package final class BucketHost: Sendable {
         }
     }
 
-    private func scan(_ keys: ClosedRange<NeedleKey>, in volume: Volume) async throws -> HostReply {
+    private func scan(
+        _ keys: ClosedRange<NeedleKey>, in volume: Volume,
+        _ read: @escaping @Sendable (RecordScan) throws -> HostReply
+    ) async throws -> HostReply {
         let before = replicas.activeEpoch(of: volume)
         var reply = try await environment.run(in: volume) {
-            let page = try volume.liveKeys(in: keys, limit: Self.scanLimit)
-            var reply = HostReply()
-            reply.next = page.next
-            var bytes: UInt64 = 0
-            for key in page.keys {
-                guard bytes < Self.scanBytes else {
-                    reply.next = key
-                    break
-                }
-                guard let needle = try volume.record(key) else { continue }
-                reply.keys.append(key)
-                reply.records.append(try NameRecord(stored: needle))
-                bytes += needle.length
-            }
-            return reply
+            try read(RecordScan(volume: volume, keys: keys))
         }
         try requireCurrent(volume)
         if let before, before.epoch == replicas.activeEpoch(of: volume)?.epoch {

@@ -59,7 +59,10 @@ extension Volume {
     ///
     /// Chunks never change. An older record may name deleted chunks, so it replaces only a damaged one.
     package func takesRestoredBucketFile(_ key: NeedleKey) -> Bool {
-        guard holdsNames else { return namedBucket != nil }
+        holdsNames ? hasDamagedRecord(key) : namedBucket != nil
+    }
+
+    func hasDamagedRecord(_ key: NeedleKey) -> Bool {
         do {
             _ = try record(key).map(NameRecord.init(stored:))
             return false

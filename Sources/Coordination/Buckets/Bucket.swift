@@ -23,6 +23,13 @@ package final class Bucket: Sendable {
     /// The names volume, or 0 before the first response.
     var id: VolumeID { tiedVolume.withLock { $0 } }
 
+    /// Returns the same bucket for a new request, whose time limit begins now.
+    func renewed() -> Bucket {
+        let new = Bucket(name, environment, cache)
+        new.tiedVolume.withLock { $0 = id }
+        return new
+    }
+
     var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }
 
     /// Returns one page of objects or uploads.

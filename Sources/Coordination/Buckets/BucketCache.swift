@@ -31,6 +31,7 @@ package final class BucketCache: Sendable {
     /// Ids last only briefly, so that a quota or a full volume soon takes effect.
     private static let idLifetime = Duration.seconds(1)
     private static let refillWait = Duration.milliseconds(100)
+    private static let cleanupGrace = Duration.seconds(3)
     private static let cleanupLimit = 16_384
 
     package let settings: BucketSettings
@@ -107,8 +108,13 @@ package final class BucketCache: Sendable {
 
     // MARK: Cleanups
 
-    /// The number of deletions that go on after their request's response.
-    package var cleanups: Int { state.withLock { $0.cleanups } }
+    /// Waits briefly for the deletions that go on after their request's response.
+    package func awaitCleanups(in environment: any BucketEnvironment) async {
+        let deadline = environment.now + Self.cleanupGrace
+        while state.withLock({ $0.cleanups }) > 0, environment.now < deadline,
+            (try? await environment.sleep(.milliseconds(10))) != nil
+        {}
+    }
 
     /// Runs work in the background; if it fails, or too much is running, a sweep makes up for it.
     func cleanUp(

@@ -24,6 +24,24 @@ package struct BucketLife {
         return descriptor.modified
     }
 
+    /// Counts the objects and their bytes, by a listing of all.
+    package func usage() async throws -> (objects: Int, bytes: UInt64) {
+        var usage = (objects: 0, bytes: UInt64(0))
+        var query = ListQuery()
+        while true {
+            let page = try await bucket.list(query)
+            usage.objects += page.names.count
+            usage.bytes += page.names.reduce(0) { $0 + ($1.summary?.size ?? 0) }
+            guard page.isTruncated, let last = page.names.last else { return usage }
+            query.after = last.name
+        }
+    }
+
+    /// Returns whether a creation would make a new bucket, or throws why it would fail.
+    package func needsCreation() async throws -> Bool {
+        try await environment.askPatiently(LeaderRequest(.preview, bucket.name)).volume == 0
+    }
+
     /// Creates the bucket, or finishes its creation, or does nothing.
     package func create() async throws {
         let reply = try await environment.askPatiently(LeaderRequest(.create, bucket.name))
@@ -46,7 +64,16 @@ package struct BucketLife {
             try await ensure(.seal, at: RecordKey.seal)
             if try await finishDeletion() { return }
         }
-        throw BucketError(.bucketNotEmpty, "bucket \(bucket.name) has objects: delete them first")
+        throw notEmpty
+    }
+
+    /// Throws what a deletion would, and changes nothing.
+    package func requireEmpty() async throws {
+        if try await firstObject() != nil { throw notEmpty }
+    }
+
+    private var notEmpty: BucketError {
+        BucketError(.bucketNotEmpty, "bucket \(bucket.name) has objects: delete them first")
     }
 
     /// Deletes a sealed bucket if it is empty, and otherwise unseals it; returns whether it is gone.

@@ -91,7 +91,7 @@ struct Census {
         throw BucketError(
             .failed,
             "object \(String(decoding: record.name, as: UTF8.self).debugDescription) lacks its data in volume "
-                + "\(volume), so names may have been lost too: restore the bucket, or replace or delete the object"
+                + "\(volume), so names may have been lost too: see `weed bucket check \(bucket.name)`"
         )
     }
 }

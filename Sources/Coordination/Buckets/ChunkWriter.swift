@@ -46,6 +46,37 @@ struct ChunkWriter {
         }
     }
 
+    /// Stores an object's bytes anew, even from deleted chunks, and has its record replace `current`.
+    ///
+    /// New ids are out of reach of the deletes that may still be under way for the old ones.
+    static func rewrite(_ old: NameRecord, replacing current: NameRecord?, in bucket: Bucket)
+        async throws -> Bool
+    {
+        var new = old
+        new.tag = bucket.environment.random()
+        new.extents = []
+        var unused: [Extent] = []
+        defer { bucket.free(unused) }
+        var start: UInt64 = 0
+        for (part, extents) in Dictionary(grouping: old.extents, by: \.part).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
+            start = range.upperBound
+            for var extent in try await store(
+                ObjectReader(range, of: old, in: bucket), as: .part, in: bucket, install: { $0 }
+            ).extents {
+                extent.part = part
+                unused.append(extent)
+            }
+        }
+        new.extents = exchange(&unused, with: [])
+        let isInstalled = try await bucket.records.swap(
+            RecordKey.object(old.name), from: current, to: new)
+        unused = isInstalled ? current?.extents ?? [] : new.extents
+        return isInstalled
+    }
+
     private mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
         -> NameRecord
     {

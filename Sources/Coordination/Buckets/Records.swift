@@ -60,12 +60,16 @@ struct Records {
     }
 
     /// Like ``scan(_:_:)``, but a page has every version that any member has, and that may so prevail.
-    func scanAllMembers(_ keys: ClosedRange<NeedleKey>, _ visit: (Page) async throws -> Bool)
+    func scanAllMembers(
+        _ keys: ClosedRange<NeedleKey>,
+        by scan: (ClosedRange<NeedleKey>) -> HostRequest.Operation = { .scan($0) },
+        _ visit: (Page) async throws -> Bool
+    )
         async throws
     {
         var next = Optional(keys.lowerBound)
         while let first = next {
-            let replies = try await askAllMembers(.scan(first...keys.upperBound))
+            let replies = try await askAllMembers(scan(first...keys.upperBound))
             next = replies.compactMap(\.next).min()
             var page = replies[0].page
             let tags = replies[0].records.map(\.tag)
@@ -76,6 +80,18 @@ struct Records {
             }
             if let next { page.removeAll { $0.key >= next } }
             guard try await visit(page) else { return }
+        }
+    }
+
+    /// Visits the keys of the records that no member can read.
+    func scanLost(_ visit: (NeedleKey) async throws -> Void) async throws {
+        var next = NeedleKey?(0)
+        while let first = next {
+            let replies = try await askAllMembers(.scanDamaged(first...NeedleKey.max))
+            next = replies.compactMap(\.next).min()
+            for key in replies[0].keys where replies.allSatisfy({ $0.keys.contains(key) }) {
+                try await visit(key)
+            }
         }
     }
 

@@ -123,20 +123,26 @@ struct BucketDirectory {
         }
     }
 
-    /// Returns a bucket's data volumes, unless it may have names that its members do not show.
+    /// Returns a bucket's data volumes.
+    func describe(_ bucket: BucketName, names: VolumeID) throws(BucketError) -> LeaderReply {
+        try requireComplete()
+        var reply = try find(bucket, expected: names)
+        reply.dataVolumes = table[bucket].data.sorted().filter {
+            topology.catalog[$0]?.stage != .creating
+        }
+        return reply
+    }
+
+    /// Like ``describe(_:names:)``, unless the bucket may have names that its members do not show.
     func survey(
         _ bucket: BucketName, names: VolumeID, _ scheduler: Scheduler, _ conditions: Conditions
     )
         throws(BucketError) -> LeaderReply
     {
-        try requireComplete()
-        var reply = try find(bucket, expected: names)
+        let reply = try describe(bucket, names: names)
         let site = topology.catalog.site
         guard site.state.role.servesClients, !site.awaitsResolution else {
             throw BucketError(.standby, "this site is a standby, or `weed mirror resolve` is due")
-        }
-        reply.dataVolumes = table[bucket].data.sorted().filter {
-            topology.catalog[$0]?.stage != .creating
         }
         for id in [names] + reply.dataVolumes {
             guard let set = ReplicaSet(id, in: topology), set.unlisted.isEmpty,

@@ -47,11 +47,14 @@ struct BucketRequests {
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
-        case (.create, let bucket?): return try await create(bucket)
+        case (.create, let bucket?), (.preview, let bucket?):
+            return try await create(bucket, isPreview: request.action == .preview)
         case (.delete, let bucket?):
             try await exclusively(bucket) { try await delete(bucket, names: request.volume) }
             return LeaderReply()
         case (.assign, let bucket?): return try await assign(request, in: bucket)
+        case (.describe, let bucket?):
+            return try read { try $0.describe(bucket, names: request.volume) }
         case (.survey, let bucket?):
             let view = try core.requireLeader()
             return try BucketDirectory(
@@ -73,7 +76,7 @@ struct BucketRequests {
         RequestedLayout(bucket: bucket, defaultReplication: core.configuration.defaultReplication)
     }
 
-    private func create(_ bucket: BucketName) async throws -> LeaderReply {
+    private func create(_ bucket: BucketName, isPreview: Bool) async throws -> LeaderReply {
         guard try read({ try $0.needsCreation(bucket) }) else {
             return try read { try $0.find(bucket) }
         }
@@ -85,12 +88,18 @@ struct BucketRequests {
             // The last plan is that of the data, whose failure explains the most.
             let plan =
                 plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
+            do {
+                _ = try core.previewPlacement(plan)
+            } catch {
+                throw BucketError(.unavailable, "\(error)")
+            }
+            guard !isPreview else { return }
             if let failure = await core.volumeCreator.grow(plan, progress: {}).failure {
                 throw BucketError(.unavailable, failure)
             }
             core.logger.info("bucket created", metadata: ["bucket": "\(bucket)"])
         }
-        return try read { try $0.find(bucket) }
+        return isPreview ? LeaderReply() : try read { try $0.find(bucket) }
     }
 
     /// Deletes the names last, because their seal lets any gateway finish an interrupted deletion.

@@ -31,6 +31,18 @@ extension UInt64: FieldCodable {
     package init(from buffer: inout ByteBuffer) throws(BucketError) { self = try buffer.integer() }
 }
 
+extension ClosedRange<UInt64>: FieldCodable {
+    package func encode(to buffer: inout ByteBuffer) {
+        buffer.put(lowerBound)
+        buffer.put(upperBound)
+    }
+
+    package init(from buffer: inout ByteBuffer) throws(BucketError) {
+        let first: UInt64 = try buffer.take()
+        self = try first...Swift.max(first, buffer.take())
+    }
+}
+
 extension String: FieldCodable {
     package func encode(to buffer: inout ByteBuffer) { buffer.put(bytes: utf8) }
 

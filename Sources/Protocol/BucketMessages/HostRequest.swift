@@ -11,6 +11,12 @@ package struct HostRequest: Sendable {
         case change(NeedleKey, expected: UInt64?, new: NameRecord?)
         /// Reads the first records of a range, and says in which epoch.
         case scan(ClosedRange<NeedleKey>)
+        /// Like `scan`, for the deleted records of names with a prefix, since a Unix second.
+        case scanDeleted(ClosedRange<NeedleKey>, prefix: [UInt8], since: UInt64)
+        /// Like `scan`, for the keys of the records that cannot be read.
+        case scanDamaged(ClosedRange<NeedleKey>)
+        /// Deletes a record while it cannot be read.
+        case discard(NeedleKey)
         case list(ListQuery)
         case writeFile(NeedleKey, cookie: UInt32, ByteBuffer)
         /// Reads a part of a file, even if it was deleted, so that running downloads finish.
@@ -19,7 +25,7 @@ package struct HostRequest: Sendable {
         case deleteFiles([NeedleKey], cookie: UInt32?)
         /// Lists the keys of the first live files from a key on.
         case listFiles(from: NeedleKey)
-        /// Returns those of the keys that have no live file.
+        /// Returns those of the keys that have no live file, or one that is known to be damaged.
         case findMissing([NeedleKey])
 
         /// Whether a second delivery is harmless; a second change would be taken for refused.
@@ -30,7 +36,8 @@ package struct HostRequest: Sendable {
 
         package var isForNames: Bool {
             switch self {
-            case .read, .readOlder, .change, .scan, .list: true
+            case .read, .readOlder, .change, .scan, .scanDeleted, .scanDamaged, .discard, .list:
+                true
             case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing: false
             }
         }
@@ -75,10 +82,14 @@ extension HostRequest: FieldCodable {
             begin(2, key)
             buffer.put(expected)
             buffer.put(new)
-        case .scan(let keys):
-            begin(3, keys.lowerBound)
-            buffer.put(keys.upperBound)
+        case .scan(let keys): begin(3, keys)
         case .list(let query): begin(4, query)
+        case .scanDeleted(let keys, let prefix, let since):
+            begin(11, keys)
+            buffer.put(bytes: prefix)
+            buffer.put(since)
+        case .scanDamaged(let keys): begin(12, keys)
+        case .discard(let key): begin(13, key)
         case .writeFile(let key, let cookie, _):
             begin(5, key)
             buffer.writeInteger(cookie)
@@ -103,9 +114,7 @@ extension HostRequest: FieldCodable {
         switch try buffer.integer() as UInt8 {
         case 1: operation = try .read(buffer.take())
         case 2: operation = try .change(buffer.take(), expected: buffer.take(), new: buffer.take())
-        case 3:
-            let first: NeedleKey = try buffer.take()
-            operation = try .scan(first...max(first, buffer.take()))
+        case 3: operation = try .scan(buffer.take())
         case 4: operation = try .list(buffer.take())
         case 5:
             operation = try .writeFile(
@@ -121,6 +130,11 @@ extension HostRequest: FieldCodable {
         case 8: operation = try .listFiles(from: buffer.take())
         case 9: operation = try .findMissing(buffer.take())
         case 10: operation = try .readOlder(buffer.take(), seconds: buffer.integer())
+        case 11:
+            operation = try .scanDeleted(
+                buffer.take(), prefix: buffer.bytes(), since: buffer.take())
+        case 12: operation = try .scanDamaged(buffer.take())
+        case 13: operation = try .discard(buffer.take())
         default: throw .malformed
         }
     }

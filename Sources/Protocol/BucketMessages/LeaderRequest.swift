@@ -9,6 +9,8 @@ package struct LeaderRequest: Sendable {
         case find
         /// Like `find`, but first creates the names volume if there is none.
         case create
+        /// Fails as `create` would, and returns volume 0 if there is none yet.
+        case preview
         /// Deletes the volumes of a bucket that is sealed and empty.
         case delete
         /// Returns the first of `count` ids for files of about `bytes` each, with their servers.
@@ -17,6 +19,8 @@ package struct LeaderRequest: Sendable {
         case locate
         /// Lists a bucket's data volumes, unless its state rules out a sweep.
         case survey
+        /// Lists a bucket's data volumes, whatever their state.
+        case describe
     }
 
     package let action: Action

@@ -14,13 +14,15 @@ extension Advice {
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
             LostFilesAdvice(advice: self).issue, TierAdvice(advice: self).lost,
             TierAdvice(advice: self).unreachable, TierAdvice(advice: self).warnings,
+            BucketAdvice(advice: self).duplicated,
         ]
         let atRisk = [
             underReplicated, shards.missing, shards.damaged, shards.unconverted(.shardsMissing),
             diverged, unsynchronized,
         ]
         let others = [
-            misplaced, shards.misplaced, shards.underProtected, overReplicated, unwritable,
+            BucketAdvice(advice: self).weakNames, misplaced, shards.misplaced,
+            shards.underProtected, overReplicated, unwritable,
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
             scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,

@@ -27,7 +27,17 @@ struct LostFilesAdvice {
             restoreDamaged(volumes.filter { !$0.has(.incomplete) }),
             restoreLostParts(volumes.filter { $0.has(.incomplete) }),
         ].compactMap(\.self)
-        steps.append("Without a backup, upload them again or delete them.")
+        let buckets = volumes.compactMap {
+            advice.view.topology.catalog.buckets.owner(of: $0.set.row.collection)
+        }
+        if let bucket = buckets.first {
+            steps.append(
+                "Without a backup, give up the damaged objects of bucket \(bucket): "
+                    + advice.command("bucket check -repair \(bucket)"))
+        }
+        if buckets.count < volumes.count {
+            steps.append("Without a backup, upload them again or delete them.")
+        }
         return HealthIssue(
             .unreadable,
             advice.title(.filesLost, "has", "have", "files that cannot be read from any replica"),

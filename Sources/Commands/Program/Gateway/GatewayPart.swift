@@ -11,7 +11,7 @@ import Sockets
 
 /// The running S3 gateway of a server process.
 struct GatewayPart: Sendable {
-    private let gateway: S3Gateway
+    private let close: @Sendable () async -> Void
     private let server: HTTPServer
     private let tasks: [Task<Void, Never>]
     /// The line for the startup report.
@@ -49,10 +49,14 @@ struct GatewayPart: Sendable {
             throw StartFailure.make(
                 error, bind: process.bind, port: flags.port, flags.prefix + "port")
         }
-        self.gateway = gateway
+
         report =
             "weed: S3 is served at \(tls.scheme)://\(PeerAddress(host: process.address.host, port: server.port).http)"
         let loop = context.loops.next()
+        close = {
+            await cache.awaitCleanups(in: link.on(loop))
+            link.close()
+        }
         let upkeep = Upkeep(
             link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
@@ -91,6 +95,6 @@ struct GatewayPart: Sendable {
     func stop() async {
         for task in tasks { task.cancel() }
         await server.shutdown(grace: .seconds(ServerProcess.graceSeconds))
-        await gateway.stop()
+        await close()
     }
 }

@@ -33,13 +33,15 @@ enum BucketPlant: CaseIterable, Sendable {
     case noSeal
     /// An expiry believes the date of its gateway.
     case expiryByGatewayClock
+    /// A check takes a server that is down for proof that its chunks are lost.
+    case outageAsLoss
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
         switch self {
         case .unconfirmed: 1
         case .unknownAsDeleted, .noSeal: 2
-        case .expiryByGatewayClock: 4
+        case .expiryByGatewayClock, .outageAsLoss: 4
         case .noDeletion: 6
         default: 5
         }
@@ -94,6 +96,13 @@ final class BucketPlanter {
         do {
             return alter(try await deliver(request))
         } catch {
+            if plant == .outageAsLoss {
+                guard case .findMissing(let keys) = request.operation else {
+                    throw BucketError(.failed, "")
+                }
+                reply.keys = keys
+                return reply
+            }
             if error.kind == .unknown, plant == .unknownAsDeleted { return reply }
             throw error.kind == .unknown && plant == .unknownAsRefused
                 ? BucketError(.conflict, "") : error

@@ -106,7 +106,9 @@ final class BucketRun: @unchecked Sendable {
                     site, node: gateways[index].node, sweepWait: Self.sweepWait)
             case 4...5:
                 gateways[index].pausedUntil = world.now + min(world.faultDuration, 8 * second)
-            case 6: spoilOrderedIndexes()
+            case 6:
+                spoilOrderedIndexes()
+                launch { try await self.client(Self.buckets[0]).check(removesLost: false) }
             default:
                 guard world.isFaulty, let fault = world.pick(from: world.disturbances),
                     let id = world.pick(from: world.oracle.ids)

@@ -23,6 +23,48 @@ private let content = Array("part".utf8)
         }
     }
 
+    // MARK: Repair
+
+    @Test func anUndeletedObjectOutlivesTheLateDeleteOfItsChunks() {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            let delete = try run.start(before: { if case .deleteFiles = $0 { true } else { false } }
+            ) { try await $0.delete(name) }
+            try run.perform { try await $0.undelete(name, as: 1) }
+            try run.expect(delete, toEndAs: nil)
+            try run.world.run(for: second)
+            try run.perform { try await $0.get(name) }
+            run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    @Test func anUndeleteReplacesNoNewerObject() {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            try run.perform { try await $0.delete(name) }
+            let undelete = try run.start(before: { $0.installs(.object) }) {
+                try await $0.undelete(name, as: 1)
+            }
+            try run.perform { try await $0.put(name) }
+            try run.expect(undelete, toEndAs: .conflict)
+            try run.perform { try await $0.get(name) }
+            try run.world.run(for: second)
+            run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    @Test func aCheckRemovesNoNameWhoseDataIsOutOfReach() {
+        BucketScript.play(catching: [.outageAsLoss]) { run in
+            try run.perform { try await $0.put(name) }
+            let check = try run.start(isPlanted: true) {
+                $0.request.reachesData = false
+                try await $0.check()
+            }
+            try run.expect(check, toEndAs: .unavailable)
+            try run.perform { try await $0.get(name) }
+        }
+    }
+
     // MARK: Expiry
 
     @Test func aGatewayWithAWrongDateExpiresNothingEarly() {

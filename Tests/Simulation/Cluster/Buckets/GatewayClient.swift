@@ -185,6 +185,24 @@ struct GatewayClient: Sendable {
         return count
     }
 
+    /// Checks the bucket; the histories know of no removal, so a later read shows a wrong one.
+    func check(removesLost: Bool = true) async throws {
+        let site = request.gateway.site
+        _ = try await BucketRepair(bucket, isDryRun: false) { _, outcome in
+            site.world.coverage.count("names \(outcome) by a check")
+        }.check(removesLost: removesLost)
+    }
+
+    /// Restores all deleted objects, and notes that as a create of `version`.
+    func undelete(_ name: [UInt8], as version: Version) async throws {
+        try await change(name, from: 0, to: version) { _ in
+            let isRestored = Box(false)
+            try await BucketRepair(bucket, isDryRun: false) { isRestored.value = $1 == .restored }
+                .undelete(prefix: name, since: 0)
+            guard isRestored.value else { throw ConditionFailed() }
+        }
+    }
+
     func sweep() async throws {
         let count = try await Sweep(bucket).finish(isForced: true)
         world.coverage.count(

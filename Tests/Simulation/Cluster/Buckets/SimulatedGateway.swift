@@ -41,6 +41,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     private(set) var scans = 0
     /// A server that the request cannot reach.
     var avoided: String?
+    var reachesData = true
     /// Whether a replica that has not heard of its exclusion has answered for the names.
     private(set) var hasReadStale = false
     var planter: BucketPlanter?
@@ -101,7 +102,9 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         await hold { holdsBefore?(request.operation) == true }
         try await proceed(orThrow: .unavailable)
         let machine = world.machine(at: url)
-        guard url != avoided, machine.server != nil || !machine.hasPower else {
+        guard url != avoided, reachesData || request.operation.isForNames,
+            machine.server != nil || !machine.hasPower
+        else {
             throw BucketError(.unavailable, "connection refused")
         }
         let result = try? await world.timeline.suspend(timeout: timeout.ticks, isCancellable: false)

@@ -1,19 +1,12 @@
-import Access
 import Buckets
-import ClusterClient
 import CommandSupport
 import Flags
-import Gateway
 import Model
 import ReplicaControl
-import Security
-import Sockets
 
 /// `weed bucket sweep`: deletes the files that failed S3 requests have left.
 struct SweepCommand: Previewable, Sendable {
-    static let group = Command("bucket", "Maintain S3 buckets.", commands: [command])
-
-    private static let command = Command(
+    static let command = Command(
         "sweep", "Delete the files in a bucket that no object or upload uses.",
         details: """
               weed bucket sweep -dryRun photos
@@ -40,19 +33,8 @@ struct SweepCommand: Previewable, Sendable {
     private func begin<Value: Sendable>(_ body: @escaping @Sendable (Sweep) async throws -> Value)
         throws -> Value
     {
-        guard let bucket = BucketName(name) else { throw UsageError(BucketName.rule) }
-        let cache = BucketCache(try BucketSettings(sweepWait: wait, flag: "wait"))
-        let access = AccessControl(try AccessSettings.tokenPolicy(SecurityFile.monitor().current))
-        let link = ClusterLink(masters: admin.masters, loops: .shared, access: access).on(
-            Loops.shared.next())
-        return try Work.run { () async throws(CommandFailure) in
-            let task = Task(executorPreference: link.loop) {
-                try await body(Sweep(Bucket(bucket, link, cache)))
-            }
-            return try await task.result.mapError {
-                CommandFailure("bucket \(bucket) was not swept: \($0)")
-            }.get()
-        }
+        let settings = try BucketSettings(sweepWait: wait, flag: "wait")
+        return try BucketSession(admin, settings).run(in: name) { try await body(Sweep($0)) }
     }
 
     private static func finding(_ sweep: Sweep) -> String {

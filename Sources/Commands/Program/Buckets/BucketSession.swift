@@ -1,0 +1,52 @@
+import Access
+import Buckets
+import ClusterClient
+import CommandSupport
+import Flags
+import Gateway
+import Model
+import Security
+import Sockets
+
+/// Runs the work of a `weed bucket` command, which reaches the cluster as a gateway does.
+struct BucketSession: Sendable {
+    static let group = Command(
+        "bucket", "Maintain S3 buckets.",
+        commands: [
+            BucketListCommand.command, BucketLifeCommand.create, BucketLifeCommand.delete,
+            BucketRepairCommand.check, BucketRepairCommand.undelete, SweepCommand.command,
+        ])
+
+    let link: ClusterLink.OnLoop
+    private let cache: BucketCache
+
+    init(_ admin: AdminFlags, _ settings: BucketSettings = BucketSettings()) throws {
+        let access = AccessControl(try AccessSettings.tokenPolicy(SecurityFile.monitor().current))
+        link = ClusterLink(masters: admin.masters, loops: .shared, access: access).on(
+            Loops.shared.next())
+        cache = BucketCache(settings)
+    }
+
+    func run<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value
+    {
+        try Work.run { () async throws(CommandFailure) in
+            let task = link.loop.spawn { () -> Result<Value, CommandFailure> in
+                do {
+                    let value = try await body()
+                    await cache.awaitCleanups(in: link)
+                    return .success(value)
+                } catch {
+                    return .failure(CommandFailure("\(error)"))
+                }
+            }
+            return try await task.value.get()
+        }
+    }
+
+    func run<Value: Sendable>(
+        in name: String, _ body: @escaping @Sendable (Bucket) async throws -> Value
+    ) throws -> Value {
+        guard let name = BucketName(name) else { throw UsageError(BucketName.rule) }
+        return try run { try await body(Bucket(name, link, cache)) }
+    }
+}

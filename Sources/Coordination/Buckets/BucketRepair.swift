@@ -1,0 +1,149 @@
+import BucketMessages
+import Model
+
+/// Finds and repairs what a bucket has lost, and brings deleted objects back.
+package struct BucketRepair: Sendable {
+    /// What has become of a name, or in a dry run would.
+    package enum Outcome: String, Sendable {
+        /// The object's bytes were stored anew.
+        case restored
+        /// The object lacks data, or its record cannot be read.
+        case lost
+        /// The name was lost, and has been deleted.
+        case removed
+    }
+
+    /// Receives an outcome; a record that cannot be read has no name.
+    package typealias Report = @Sendable (_ name: [UInt8]?, Outcome) -> Void
+
+    /// The number of objects that are stored at a time.
+    private static let window = 16
+    private static let keysPerRequest = 1 << 14
+
+    private let bucket: Bucket
+    private let isDryRun: Bool
+    private let report: Report
+
+    package init(_ bucket: Bucket, isDryRun: Bool, report: @escaping Report) {
+        self.bucket = bucket
+        self.isDryRun = isDryRun
+        self.report = report
+    }
+
+    /// Restores the objects with a prefix that were deleted since a Unix second, unless their name is in use again.
+    package func undelete(prefix: [UInt8], since: UInt64) async throws {
+        try await bucket.records.scanAllMembers(
+            RecordKey.objects, by: { .scanDeleted($0, prefix: prefix, since: since) }
+        ) { page in
+            // A member that was away may have only an earlier version.
+            let latest = Dictionary(page.map { ($0.key, $0.record) }) {
+                $0.modified > $1.modified ? $0 : $1
+            }
+            try await restore(
+                latest.sorted { $0.key < $1.key }.map(\.value), areDeleted: true, removesLost: false
+            )
+            return true
+        }
+    }
+
+    /// Restores the objects whose chunks are deleted, reports those that are lost, and returns the number of all.
+    ///
+    /// While a record cannot be read, neither can the others be counted or checked.
+    package func check(removesLost: Bool) async throws -> Int? {
+        var isReadable = true
+        try await bucket.records.scanLost { key in
+            if removesLost, !isDryRun {
+                try await bucket.call(.discard(key))
+                if key == RecordKey.descriptor { try await BucketLife(bucket).create() }
+            } else {
+                isReadable = false
+            }
+            report(nil, removesLost ? .removed : .lost)
+        }
+        guard isReadable else { return nil }
+        var count = 0
+        try await bucket.records.scan(RecordKey.objects) { page in
+            count += page.count
+            try await restore(
+                lackingData(page.map(\.record)), areDeleted: false, removesLost: removesLost)
+            return true
+        }
+        return count
+    }
+
+    /// Returns the volumes, which include those of every record that was read before.
+    private func dataVolumes() async throws -> Set<VolumeID> {
+        Set(
+            try await bucket.environment.askPatiently(
+                LeaderRequest(.describe, bucket.name, volume: bucket.id)
+            ).dataVolumes)
+    }
+
+    private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
+        var wanted: [VolumeID: [NeedleKey]] = [:]
+        for extent in records.lazy.flatMap(\.extents) {
+            wanted[extent.first.volume, default: []] += extent.keys
+        }
+        var missing: [VolumeID: Set<NeedleKey>] = [:]
+        for volume in try await dataVolumes().intersection(wanted.keys).sorted() {
+            for batch in (wanted[volume] ?? []).sorted().batches(of: Self.keysPerRequest) {
+                missing[volume, default: []].formUnion(
+                    try await bucket.call(.findMissing(Array(batch)), data: volume).keys)
+            }
+        }
+        return records.filter {
+            $0.extents.contains { missing[$0.first.volume]?.isDisjoint(with: $0.keys) != true }
+        }
+    }
+
+    private func restore(_ records: [NameRecord], areDeleted: Bool, removesLost: Bool) async throws
+    {
+        guard !records.isEmpty else { return }
+        let volumes = try await dataVolumes()
+        for batch in records.batches(of: Self.window) {
+            try await withThrowingTaskGroup { group in
+                for record in batch {
+                    group.addTask {
+                        let outcome = try await restore(
+                            record, replacing: areDeleted ? nil : record, volumes,
+                            removesLost: removesLost)
+                        if let outcome { report(record.name, outcome) }
+                    }
+                }
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    /// Returns `nil` if a client has changed the name meanwhile.
+    private func restore(
+        _ record: NameRecord, replacing current: NameRecord?, _ volumes: Set<VolumeID>,
+        removesLost: Bool
+    ) async throws -> Outcome? {
+        let key = RecordKey.object(record.name)
+        let hasData =
+            record.extents.allSatisfy { volumes.contains($0.first.volume) }
+            ? try await canRead(record) : false
+        guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
+        guard hasData || removesLost else { return .lost }
+        if isDryRun { return hasData ? .restored : .removed }
+        guard hasData else {
+            guard try await bucket.records.swap(key, from: current, to: nil) else { return nil }
+            bucket.free(record.extents.filter { volumes.contains($0.first.volume) })
+            return .removed
+        }
+        return try await ChunkWriter.rewrite(record, replacing: current, in: bucket.renewed())
+            ? .restored : nil
+    }
+
+    /// Reads an object through; a server that is down is an error, and no proof of a loss.
+    private func canRead(_ record: NameRecord) async throws -> Bool {
+        do {
+            let reader = try await ObjectReader(0..<record.size, of: record, in: bucket)
+            while try await reader.next() != nil {}
+            return true
+        } catch let error as BucketError where error.kind == .failed {
+            return false
+        }
+    }
+}
