@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -30,7 +31,7 @@ import skips  # noqa: E402
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
-PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 9333, 9334, 9335) for grpc in (0, 10000)]
+PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8333, 8334, 9333, 9334, 9335) for grpc in (0, 10000)]
 TIMEOUT = 120
 ENVIRONMENT = {
     name: value
@@ -221,6 +222,40 @@ class Quickstart(unittest.TestCase):
                 pattern = ".*".join(map(re.escape, shown.strip().split("...")))
                 output = (shell.directory / f"{number}.out").read_text().strip()
                 self.assertRegex(output, f"^{pattern}$", f"$ {command}")
+
+    def test_the_script_keeps_its_key_and_prints_s3_commands_that_work(self) -> None:
+        if not shutil.which("aws"):
+            self.skipTest("needs aws")
+        shell = Shell(self)
+        checkout = shell.directory / "a checkout"
+        for name, target in {"tools/setup": "/bin/true", "tools/build": "/bin/true", ".build/release/weed": BINARY}.items():
+            (checkout / name).parent.mkdir(parents=True, exist_ok=True)
+            (checkout / name).symlink_to(target)
+        shutil.copy(ROOT / "tools/quickstart", checkout / "tools")
+
+        def run(client: str) -> str:
+            """Uploads by the line of one client, downloads by the last line, and returns the key file."""
+            (checkout / "README.md").write_text(text := f"stored by {client}")
+            log = shell.directory / f"{client}.log"
+            script = shell.start("cd 'a checkout'; exec tools/quickstart", log.name)
+            try:
+                eventually(lambda: "Ctrl-C stops" in log.read_text() or script.poll() is not None, shell.logs)
+                lines = re.findall(r"^   ((?:AWS_|curl --aws-sigv4).*)", log.read_text(), re.MULTILINE)
+                self.assertEqual(len(lines), 3, shell.logs())
+                upload = next(line for line in lines if f"{client} --" in line)
+                pasted = f"export HOME=$PWD AWS_EC2_METADATA_DISABLED=true AWS_SESSION_TOKEN=other; {upload} && {lines[-1]} > back"
+                self.assertEqual(shell.start(pasted, "pasted.log").wait(TIMEOUT), 0, shell.logs())
+                self.assertEqual((shell.directory / "back").read_text(), text)
+            finally:
+                # The server has a session of its own, so only the script can stop it.
+                script.terminate()
+                script.wait(TIMEOUT)
+            self.assertEqual((checkout / "data/s3.json").stat().st_mode & 0o777, 0o600)
+            return (checkout / "data/s3.json").read_text()
+
+        keys = run("curl")
+        with socket.create_server(("127.0.0.1", 8333)):
+            self.assertEqual(run("aws"), keys)
 
 
 class ReadmeListings(unittest.TestCase):
