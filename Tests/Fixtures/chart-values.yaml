@@ -27,3 +27,11 @@ serviceAccountName: default
 trustedProxies: [10.9.0.0/24]
 ingress: {enabled: true, host: files.example, className: nginx, tlsSecret: files}
 mirror: {peer: "a1.example.com:9333,a2.example.com:9333", limitMBps: 20}
+s3:
+  enabled: true
+  secret: s3-keys
+  tlsSecret: s3-tls
+  domainName: s3.example
+  tolerations: [{key: storage, operator: Exists}]
+  extraArgs: [-accessLog=-]
+  ingress: {enabled: true, host: s3.example, className: nginx, tlsSecret: s3-public, annotations: {example.com/body-size: "0"}}

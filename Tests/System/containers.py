@@ -5,8 +5,8 @@
   reuse  The chart renders with the values of each earlier one, as `helm upgrade --reuse-values` makes it, and with none.
   image  buildah builds deploy/Containerfile on a base from debootstrap, and the examples of deploy.py run in it.
   api    helm lints the chart, and a real API server admits its pods under Pod Security "restricted", without a warning.
-  chart  The chart runs in the image with all its options: TLS, tokens, two disks, metrics and the backup job. A rolling
-         update, in which names lag behind addresses by 30 s, must fail no upload that is retried once.
+  chart  The chart runs in the image with all its options: TLS, tokens, two disks, metrics, a gateway and the backup job. A
+         rolling update, in which names lag behind addresses by 30 s, must fail no upload that is retried once.
 
 Needs root, and on the path buildah, debootstrap, helm, kubectl, kube-apiserver, kube-controller-manager and etcd.
 WEED_BINARY names the binary.
@@ -116,6 +116,8 @@ def check_reuse(scratch):
         (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{commit}:deploy/helm/weed/values.yaml"))
         assert ("-whiteList=10.0.0.0/8,127" in render(chart)) == (version == "0.4.0"), f"the white list of {version} has changed"
         render(chart, "-f", ALL_OPTIONS)
+        assert "8333" not in render(chart), f"an upgrade from {version} starts a gateway"
+        assert "8333" in render(chart, "--set", "s3.enabled=true,s3.secret=keys")
         mirror = render(chart, "--set", "mirror.peer=a1:9333")
         assert "-limitMBps=50" in mirror and "-keepDeleted=24h" in mirror, f"the mirror lacks its defaults after {version}"
     assert "250m" not in render(CHART, "--set", "volume.resources=null"), "resources cannot be removed"
@@ -124,7 +126,8 @@ def check_reuse(scratch):
 def check_api(scratch):
     for values in [], ["-f", ALL_OPTIONS], ["--set", "master.stopped=true"]:
         run("helm", "lint", "--strict", CHART, *values)
-    for wrong, reason in [("volume.replica=4", "replica"), ("master.replicas=2", "replicas"), ("volume.replicas=1", "needs 2 volume")]:
+    for wrong, reason in [("volume.replica=4", "replica"), ("master.replicas=2", "replicas"), ("volume.replicas=1", "needs 2 volume"),
+                          ("s3.enabled=true", "s3.secret"), ("s3.enabled=true,s3.secret=a,s3.ingress.enabled=true", "s3.ingress.host")]:
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True, text=True)
         assert done.returncode != 0 and reason in done.stderr, f"{wrong}: {done.stderr}"
     tiered = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", "tier.secretName=bucket-keys"))
@@ -132,6 +135,9 @@ def check_api(scratch):
     tiered = deploy.yaml(None, run("helm", "template", "weed", CHART, "-f", ALL_OPTIONS, "--set", TIER_VALUES))
     for word, users in ("delete-keys", ["weed-prune"]), ("store-ca", both := ["weed-prune", "weed-volume"]), ("WEED_TIER_CA", both):
         assert sorted(one["metadata"]["name"] for one in tiered if word in str(one)) == users, f"other pods have {word}"
+    assert [one["metadata"]["name"] for one in tiered if "s3-keys" in str(one)] == ["weed-s3"], "other pods get the clients' keys"
+    ingress, = (one["spec"] for one in tiered if (one["kind"], one["metadata"]["name"]) == ("Ingress", "weed-s3"))
+    assert [rule["host"] for rule in ingress["rules"]] == ingress["tls"][0]["hosts"] == ["s3.example", "*.s3.example"], ingress
     manifest = deploy.EXAMPLES / "kubernetes.yaml"
     assert run(ROOT / "tools/dev/generate-manifest") == manifest.read_text(), "run tools/dev/generate-manifest"
 
@@ -190,10 +196,26 @@ class Release:
                 arguments, environment, mounts = self.pod(host, container)
                 probes = [kubelet(host, container, container[f"{kind}Probe"]) for kind in ["startup", "liveness", "readiness"]]
                 self.servers[name].append(host.container(arguments, environment, probes, mounts))
+        self.start_gateway(next(one for one in documents if one and (one["kind"], one["metadata"]["name"]) == ("Deployment", "weed-s3")))
         self.client = Host(lab, "client")
         container, = kinds["CronJob"][0]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
         self.backup, self.environment, self.mounts = self.pod(self.client, container)
         self.masters = next(word for word in self.backup if word.startswith("-master="))
+
+    def start_gateway(self, deployment: dict) -> None:
+        """Starts one pod, under the name of its Service."""
+        container, = deployment["spec"]["template"]["spec"]["containers"]
+        host = Host(self.lab, "weed-s3.test.svc")
+        self.lab.keys = host.directory / "s3-keys/s3.json"
+        run(WEED, "scaffold", "-config=s3", f"-output={self.lab.keys.parent}")
+        run(WEED, "certs", f"-dir={self.lab.directory}/certs", host.name)
+        shutil.copytree(self.lab.directory / "certs/hosts" / host.name, host.directory / "s3-tls")
+        run("chown", "-R", "1000:1000", host.directory)
+        arguments, environment, mounts = self.pod(host, container)
+        host.container(arguments, environment, [kubelet(host, container, container[f"{kind}Probe"]) for kind in ["liveness", "readiness"]], mounts)
+
+    def use_s3(self) -> None:
+        deploy.use_s3(self.lab, "https://weed-s3.test.svc:8333", "--cacert", f"{self.security}/ca.crt")
 
     def create_secret(self, files):
         """Follows "Turn on TLS and tokens" in docs/operations/containers.md."""
@@ -242,6 +264,7 @@ class Release:
 def check_chart(lab):
     release = Release(lab)
     release.wait_until_healthy()
+    release.use_s3()
     files, is_over, directory = {}, threading.Event(), release.mounts["/tmp"]
 
     def upload():
@@ -264,6 +287,7 @@ def check_chart(lab):
             is_over.set()
         print(f"{len(files)} uploads during the rolling update, of which {uploads.result()} were retried")
     release.wait_until_healthy()
+    release.use_s3()
     assert release.weed("download", release.masters, "-dir=/tmp/back", *files).returncode == 0
     assert files and all((directory / "back" / name).read_bytes() == content for name, content in files.values())
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the command lines and probes of the examples in deploy: deploy.py [container|systemd|compose|kubernetes|ipv6]
+"""Runs the command lines and probes of the examples in deploy: deploy.py [container|package|systemd|compose|kubernetes|ipv6]
 
 Each host is a network namespace with a hosts file and a data directory of its own. No container engine or
 service manager takes part. Needs root; WEED_BINARY names the binary. With IMAGE_ROOT, as containers.py sets it,
@@ -113,13 +113,23 @@ class Host:
         lines += [f"mount -o remount,bind,ro {IMAGE_ROOT}", f'exec chroot --userspec=1000:1000 {IMAGE_ROOT} /entrypoint "$@"']
         return ["unshare", "-m", "sh", "-ec", "\n".join(lines), "sh", *arguments]
 
-    def container(self, arguments, environment, probes, mounts=None):
-        """A server as the image starts it."""
+    def entrypoint(self, arguments: list[str], mounts: dict[str, Path] | None = None) -> list[str]:
+        """The command that a container runs, in the image if there is one."""
         if IMAGE_ROOT:
-            return Server(self, arguments[0], self.in_image(arguments, mounts or {}), environment, probes)
+            return self.in_image(arguments, mounts or {})
         entrypoint = self.directory / "entrypoint"
         entrypoint.write_text((ROOT / "deploy/entrypoint").read_text().replace("/data", f"{self.directory}/data"))
-        return Server(self, arguments[0], ["sh", str(entrypoint), *arguments], environment, probes)
+        return ["sh", str(entrypoint), *(word.replace("=/data", f"={self.directory}/data") for word in arguments)]
+
+    def container(self, arguments, environment, probes, mounts=None):
+        """A server as the image starts it."""
+        return Server(self, arguments[0], self.entrypoint(arguments, mounts), environment, probes)
+
+    def make_keys(self, instructions: str) -> None:
+        """Runs the `scaffold` command of the instructions in a container."""
+        self.lab.keys = self.directory / "data/s3.json"
+        command = self.entrypoint(re.search(r"run --rm .* (scaffold .*)", instructions)[1].split())
+        subprocess.run([*self.enter, *command], env={"PATH": self.lab.path}, check=True)
 
 
 class Server:
@@ -130,7 +140,7 @@ class Server:
         self.start()
 
     def start(self):
-        environment = {"PATH": f"{self.host.lab.directory}/bin:{os.environ['PATH']}", **self.environment}
+        environment = {"PATH": self.host.lab.path, **self.environment}
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.host.enter, *self.command], env=environment, stdout=log, stderr=log,
                                             cwd=self.host.directory)
@@ -145,6 +155,8 @@ class Lab:
 
     def __init__(self, directory, network):
         self.directory, self.hosts, self.servers = Path(directory), [], []
+        self.path = f"{directory}/bin:{os.environ['PATH']}"
+        self.keys = self.directory / "keys/s3.json"
         network = ipaddress.ip_network(network)
         self.addresses, self.gateway = network.hosts(), network[254]
         self.suffix = f"{network.prefixlen}" + " nodad" * (network.version == 6)
@@ -183,6 +195,18 @@ def curl(*arguments):
     return done.stdout if done.returncode == 0 else None
 
 
+def use_s3(lab: Lab, endpoint: str, *options: str) -> None:
+    """Stores and reads an object with the lab's key, without which the gateway must refuse it."""
+    key = json.loads(lab.keys.read_text())["identities"][0]["credentials"][0]
+    signed = [*options, "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{key['accessKey']}:{key['secretKey']}",
+              "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+    bucket, text = f"{endpoint}/photos", os.urandom(8).hex()
+    lab.wait("a bucket", lambda: curl(*signed, "-I", bucket) or curl(*signed, "-iXPUT", bucket))
+    lab.wait("a put", lambda: curl(*signed, "-iXPUT", "-d", text, f"{bucket}/{text}"))
+    assert lab.wait("a get", lambda: curl(*signed, f"{bucket}/{text}")) == text
+    assert "AccessDenied" in curl(*options, "--no-fail", f"{bucket}/{text}")
+
+
 def use_from_host(lab: Lab, is_advertised: bool) -> None:
     """Stores, reads and deletes through the published ports alone, which the master must name if they are advertised."""
     submitted = json.loads(lab.wait("an upload from the host", lambda: curl("-F", "file=text", "127.0.0.1:9333/submit")))
@@ -206,17 +230,49 @@ def container(lab: Lab) -> None:
     host.container(arguments.split(), {}, [])
     for mapping in re.findall(r"-p (\S+)", options):
         host.forward(mapping)
+    use_from_host(lab, is_advertised=True)
+    assert curl(f"{host.address}:8333/healthz") is None, "the gateway runs unasked"
+    lab.servers.pop().kill()
+    manual = (ROOT / "docs/operations/containers.md").read_text()
+    host.make_keys(manual)
+    mapping, arguments = re.search(r"podman run .* -p (\S+:8333) weed (server.*)", manual).groups()
+    host.container(arguments.split(), {}, [])
+    host.forward(mapping)
+    use_s3(lab, "127.0.0.1:8333")
+
+
+def package(lab: Lab) -> None:
+    """The package's settings start a gateway only once its lines are uncommented."""
+    host = Host(lab, "machine")
+    shell(f"cd {lab.directory}; bin/weed scaffold -config=s3 -output=keys; bin/weed certs -dir=certs {host.ip} >certs.log; "
+          f"for kind in crt key; do cp certs/hosts/{host.ip}/tls.$kind keys/s3.$kind; done")
+    settings = (ROOT / "deploy/weed.toml").read_text().replace("127.0.0.1", host.ip)
+    settings = settings.replace("/var/lib/weed", f"{host.directory}/data").replace("/etc/weed", str(lab.keys.parent))
+    (host.directory / "weed.toml").write_text(settings)
+    server = Server(host, "server", [WEED, "server"], {"WEED_OPTIONS": "weed.toml"}, [])
+    lab.wait("a healthy status", lambda: host.succeeds([WEED, "status", f"-master={host.ip}:9333"]))
+    assert b":8333" not in subprocess.check_output([*host.enter, "ss", "-ltn"]), "the gateway runs unasked"
+    server.kill()
+    settings, count = re.subn(r'^#(?="?s3)', "", settings, flags=re.M)
+    assert count, "weed.toml does not show the gateway's settings"
+    (host.directory / "weed.toml").write_text(settings)
+    server.start()
+    use_s3(lab, f"https://{host.ip}:8333", "--cacert", f"{lab.directory}/certs/client/ca.crt")
 
 
 def systemd(lab):
+    subprocess.run([WEED, "scaffold", "-config=s3", f"-output={lab.keys.parent}"], check=True)
     for _ in range(3):
         host = Host(lab, f"machine{len(lab.hosts)}")
         settings = (EXAMPLES / "cluster.toml").read_text().replace('ip = "10.0.0.1"', f'ip = "{host.address}"')
+        settings = settings.replace("/etc/weed", str(lab.keys.parent))
         (host.directory / "cluster.toml").write_text(settings.replace("/var/lib", f"{host.directory}/data"))
-        for role in "master", "volume":
+        for role in "master", "volume", "s3":
             unit = dict(re.findall(r"^(\w+)=(.*)$", (EXAMPLES / f"weed-{role}.service").read_text(), re.M))
-            assert unit["Type"] == "notify" and f'"/var/lib/{unit["StateDirectory"]}"' in settings
-            (host.directory / "data" / unit["StateDirectory"]).mkdir()
+            assert unit["Type"] == "notify"
+            if role != "s3":
+                assert f'"/var/lib/{unit["StateDirectory"]}"' in settings
+                (host.directory / "data" / unit["StateDirectory"]).mkdir()
             line = unit["ExecStart"].replace("/usr/bin/weed", WEED).replace("/etc/weed", str(host.directory))
             manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
             manager.bind(f"{host.directory}/{role}.notify")
@@ -231,7 +287,10 @@ def compose(lab):
         host = Host(lab, name)
         kind, *check = service["healthcheck"]["test"]
         assert kind == "CMD" and service["volumes"] == [f"{name}:/data"]
-        host.container(service["command"], service["environment"], [lambda h=host, c=check: h.succeeds(c)])
+        if name == "s3":
+            assert service["profiles"] == ["s3"], "the gateway runs unasked"
+            host.make_keys((EXAMPLES / "compose.yaml").read_text())
+        host.container(service["command"], service.get("environment", {}), [lambda h=host, c=check: h.succeeds(c)])
         for mapping in service["ports"]:
             host.forward(mapping)
 
@@ -269,6 +328,7 @@ def exercise(lab, name):
     masters = [server for server in lab.servers if server.role == "master"]
     volumes = [server for server in lab.servers if server.role == "volume"]
     files = {}
+    gateway = {"compose": "127.0.0.1:8333", "systemd": "10.0.0.3:8333"}.get(name)
 
     def status(master):
         return json.loads(curl(f"{master.host.address}:9333/cluster/status") or "{}")
@@ -288,6 +348,8 @@ def exercise(lab, name):
     assert (len(masters), len(volumes)) == (3, 3)
     healthy()
     store(masters[0])
+    if gateway:
+        use_s3(lab, gateway)
     if name != "systemd":
         use_from_host(lab, is_advertised=name == "compose")
     if name == "compose":
@@ -308,7 +370,9 @@ def exercise(lab, name):
     for fid, text in files.items():
         for volume in volumes:
             lab.wait(f"file {fid}", lambda url=f"{volume.host.address}:8080/{fid}", text=text: curl(url) == text)
-    for server in volumes + masters:
+    if gateway:
+        use_s3(lab, gateway)
+    for server in [server for server in lab.servers if server.role == "s3"] + volumes + masters:
         server.process.send_signal(signal.SIGTERM)
         assert server.process.wait(60) == 0, server.log.read_text()
 
@@ -322,7 +386,7 @@ def isolate():
 
 
 def main():
-    examples = {"container": container, "systemd": systemd, "compose": compose, "kubernetes": kubernetes, "ipv6": kubernetes}
+    examples = {"container": container, "package": package, "systemd": systemd, "compose": compose, "kubernetes": kubernetes, "ipv6": kubernetes}
     if len(sys.argv) == 1:
         # They mostly wait, so they run side by side.
         runs = [subprocess.Popen([sys.executable, __file__, name]) for name in examples]
@@ -341,9 +405,7 @@ def main():
         lab = Lab(directory, subnet)
         try:
             examples[name](lab)
-            if name == "container":
-                use_from_host(lab, is_advertised=True)
-            else:
+            if name not in ("container", "package"):
                 exercise(lab, name)
         finally:
             lab.close()

@@ -5,6 +5,9 @@
 #     curl -F file=@README.md http://127.0.0.1:9333/submit
 # Clients on the host use each volume server's `publicUrl` (weed upload -usePublicUrl). Clients on the network `weed` use its `url`.
 # The white list is whatever subnet that network gets. It admits the host, whose requests arrive from the network's gateway.
+# To add an S3 gateway, make its key once, and name its profile:
+#     docker compose -f deploy/cluster/compose.yaml run --rm s3 scaffold -config=s3 -output=/data
+#     docker compose -f deploy/cluster/compose.yaml --profile s3 up -d --wait
 name: weed
 
 x-master: &master
@@ -67,6 +70,20 @@ services:
     command: [volume, -ip=volume3, "-publicUrl=127.0.0.1:8082"]
     ports: ["127.0.0.1:8082:8080"]
     volumes: ["volume3:/data"]
+  s3:
+    profiles: [s3]
+    image: weed
+    restart: unless-stopped
+    stop_grace_period: 60s
+    # For HTTPS, add -cert.file and -key.file, and give the health check -k and an https URL.
+    command: [s3, -ip=s3, -ip.bind=0.0.0.0, "-master=master1:9333,master2:9333,master3:9333", -config=/data/s3.json]
+    healthcheck:
+      test: [CMD, curl, -fsS, "http://127.0.0.1:8333/healthz"]
+      interval: 5s
+      start_period: 1m
+    ports: ["127.0.0.1:8333:8333"]
+    # This volume holds only the key file.
+    volumes: ["s3:/data"]
 
 volumes:
   master1:
@@ -75,6 +92,7 @@ volumes:
   volume1:
   volume2:
   volume3:
+  s3:
 
 networks:
   default:

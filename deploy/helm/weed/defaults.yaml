@@ -96,3 +96,23 @@ mirror:
   affinity: {}
   podLabels: {}
   podAnnotations: {}
+s3:
+  enabled: false
+  secret: ""
+  tlsSecret: ""
+  domainName: ""
+  replicas: 2
+  resources:
+    requests: {cpu: 250m, memory: 1536Mi}
+  extraArgs: []
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    tlsSecret: ""
+    annotations: {}

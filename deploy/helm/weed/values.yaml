@@ -106,7 +106,7 @@ tokens:
 extraEnv: []
 
 tls:
-  # A Secret with ca.crt, tls.crt and tls.key. All ports but the one for metrics then use TLS.
+  # A Secret with ca.crt, tls.crt and tls.key. All ports but those for metrics and S3 then use TLS.
   secret: ""
   # A running cluster goes through allow and prefer first.
   mode: require
@@ -158,3 +158,31 @@ mirror:
   affinity: {}
   podLabels: {}
   podAnnotations: {}
+
+s3:
+  # Runs S3 gateways behind the Service <name>-s3, on port 8333. whiteList does not apply to their clients.
+  enabled: false
+  # A Secret whose entry s3.json has the clients' keys. A change needs no restart.
+  secret: ""
+  # A Secret with tls.crt and tls.key, with which that port speaks only HTTPS. tls.secret does not affect it.
+  tlsSecret: ""
+  # With s3.example, the host photos.s3.example names a bucket, and the Ingress serves *.s3.example too.
+  domainName: ""
+  replicas: 2
+  # A gateway's transfers take up to 1 GiB before it slows its clients down, so a limit must be well above that.
+  resources:
+    requests: {cpu: 250m, memory: 1536Mi}
+  # Further flags of `weed s3`, such as -accessLog=-.
+  extraArgs: []
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  podLabels: {}
+  podAnnotations: {}
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    # A Secret with the host's certificate.
+    tlsSecret: ""
+    annotations: {}

@@ -36,7 +36,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- $own := index $values (last .) -}}
 {{- $labels := dict "app" (printf "%s-%s" (include "weed.name" (first .)) (last .)) -}}
 {{- $annotations := merge (dict) ($own.podAnnotations | default dict) ($values.podAnnotations | default dict) -}}
-{{- if and $values.metrics.enabled (has (last .) (list "master" "volume")) -}}
+{{- if and $values.metrics.enabled (has (last .) (list "master" "volume" "s3")) -}}
 {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9327") -}}
 {{- end -}}
 labels:
@@ -143,4 +143,35 @@ resources:
 {{/* The URL of the Ingress, if there is one. */}}
 {{- define "weed.ingressURL" -}}
 {{- with .Values.ingress }}{{ if .enabled }}http{{ if .tlsSecret }}s{{ end }}://{{ .host }}{{ end }}{{ end -}}
+{{- end }}
+
+{{/* An Ingress that leads `hosts` to the Service `name`. It also takes `root`, `component` and its own `values`. */}}
+{{- define "weed.ingress" -}}
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: {{ .name }}
+  labels:
+    {{- include "weed.labels" (list .root .component) | nindent 4 }}
+  {{- with .values.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  {{- with .values.className }}
+  ingressClassName: {{ quote . }}
+  {{- end }}
+  {{- with .values.tlsSecret }}
+  tls:
+    - {hosts: {{ toJson $.hosts }}, secretName: {{ quote . }}}
+  {{- end }}
+  rules:
+    {{- range .hosts }}
+    - host: {{ quote . }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service: {name: {{ $.name }}, port: {name: http}}
+    {{- end }}
 {{- end }}

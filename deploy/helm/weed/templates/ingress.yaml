@@ -17,29 +17,5 @@ spec:
   ports:
     - {name: http, port: 8080, targetPort: {{ if .Values.tokens.publicUploads }}http{{ else }}public{{ end }}}
 ---
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "weed.labels" (list . "volume") | nindent 4 }}
-  {{- with .Values.ingress.annotations }}
-  annotations: {{ toJson . }}
-  {{- end }}
-spec:
-  {{- with .Values.ingress.className }}
-  ingressClassName: {{ quote . }}
-  {{- end }}
-  {{- with .Values.ingress.tlsSecret }}
-  tls:
-    - {hosts: [{{ quote $host }}], secretName: {{ quote . }}}
-  {{- end }}
-  rules:
-    - host: {{ quote $host }}
-      http:
-        paths:
-          - path: /
-            pathType: Prefix
-            backend:
-              service: {name: {{ $name }}, port: {name: http}}
+{{ include "weed.ingress" (dict "root" . "component" "volume" "name" $name "hosts" (list $host) "values" .Values.ingress) }}
 {{- end }}
