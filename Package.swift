@@ -126,8 +126,8 @@ let package = Package(
             "Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
-                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Model", "Platform", "S3",
-                "Sockets",
+                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
+                "Platform", "S3", "Sockets",
             ]),
         library(
             "Commands/Backup",

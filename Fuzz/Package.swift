@@ -112,7 +112,8 @@ let package = Package(
             "Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
-                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Model", "Platform", "S3",
+                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
+                "Platform", "S3",
                 "Sockets",
             ]),
         .executableTarget(

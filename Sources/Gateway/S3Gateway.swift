@@ -1,3 +1,4 @@
+package import Metrics
 import Model
 package import Images
 import BucketMessages
@@ -14,6 +15,7 @@ package final class S3Gateway: RequestHandler {
     private let shared: CallContext.Shared
     private let domains: [String]
     private let failures: FailureLog
+    private let metrics = GatewayMetrics()
     private let keys: Mutex<KeyRing>
 
     /// Creates a gateway; a request to a host below one of `domains` names its bucket there.
@@ -30,11 +32,14 @@ package final class S3Gateway: RequestHandler {
 
     package func replaceKeys(with new: KeyRing) { keys.withLock { $0 = new } }
 
+    package func writeMetrics(to text: inout MetricsText) { metrics.write(to: &text) }
+
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
         exchange.loop.spawn { [self] in
             let stream = body.here
             var context: CallContext?
+            var operation: Operation?
             var cors: [ObjectHeader] = []
             let response: S3Response
             do {
@@ -45,10 +50,14 @@ package final class S3Gateway: RequestHandler {
                 if request.hasHeader("origin") || request.method == .options {
                     cors = try await corsHeaders(begun)
                 }
-                response = try await serve(begun)
+                let chosen = try Operation(begun.call)
+                operation = chosen
+                response = try await serve(chosen, begun)
             } catch {
                 response = failure(S3Error(error), context, id: exchange.fixRequestID())
             }
+            metrics.count(operation, status: response.status)
+            if let signer = context?.signer { exchange.noteUser(signer.name) }
             exchange.respond(HTTPStatus(response.status), body: response.body) {
                 for header in response.headers { $0.add(name: header.name, header.value) }
                 for header in cors { $0.add(name: header.name, header.value) }
@@ -90,9 +99,9 @@ package final class S3Gateway: RequestHandler {
             "no CORS rule of the bucket allows this origin, method and headers")
     }
 
-    private func serve(_ context: CallContext) async throws -> S3Response {
+    private func serve(_ operation: Operation, _ context: CallContext) async throws -> S3Response {
         let request = context.call.http
-        let operation = try Operation(context.call)
+
         switch (operation, context.call.bucket) {
         // The signature in a preflight's URL is that of the request which follows.
         case (.preflight, _): return S3Response()

@@ -76,7 +76,8 @@ def signed_form(conditions, signer="admin", age=0):
 
 
 def urls(lab, _):
-    s3, path = lab.begin(), quote("/pics/a b+\u00e9")
+    metrics, log = lab.free_port(), lab.base / "access.log"
+    s3, path = lab.begin(flags=[f"-metricsPort={metrics}", f"-accessLog={log}"]), quote("/pics/a b+\u00e9")
 
     def current(method, age=0):
         return signed_url(s3, method, path, age)
@@ -97,7 +98,11 @@ def urls(lab, _):
     reply = gives("SignatureDoesNotMatch", s3.fetch("GET", url := current("GET"), headers={"host": "rewritten"}))
     check(reply.all("RequestId") == [reply.headers["x-amz-request-id"]], "the error has another id than its response")
     lab.wait("the host in the log", lambda: "rewritten" in lab.nodes[-1].log())
-    check(url[-64:] not in lab.nodes[-1].log(), "the log has a signature")
+    lab.wait("the access log", lambda: log.read_text().count('"status":403') == 17)
+    check(url[-64:] not in lab.nodes[-1].log() + log.read_text(), "a log has a signature")
+    users = {(line["status"], line.get("user")) for line in map(json.loads, log.read_text().splitlines()) if line["path"] == path}
+    check(users == {(200, "admin"), (403, None)}, f"the access log names {users}")
+    check(b'weed_s3_requests_total{operation="deleteObject",code="403"} 2' in lab.request(metrics, "/metrics").body, "the requests are not counted")
 
 
 def forms(lab, random):

@@ -11,6 +11,7 @@ final class AccessRecorder {
     struct Entry {
         /// The request, or `nil` if its head was invalid.
         var request: HTTPRequest?
+        var user: String?
         let start = Stopwatch()
     }
 
@@ -42,7 +43,8 @@ final class AccessRecorder {
         let client = connection.loggedClient
         let size =
             Self.fixedBytes + opening.readableBytes + client.readableBytes
-            + (entry.request?.layout.methodRange.count ?? 0) + 3 * Self.pathLimit
+            + (entry.request?.layout.methodRange.count ?? 0) + 3
+            * (Self.pathLimit + (entry.user?.utf8.count ?? 0))
         unsafe lines.writeWithUnsafeMutableBytes(minimumWritableBytes: size) { memory in
             var line = unsafe LineWriter(memory)
             line.write(opening.readableBytesUInt8Span)
@@ -57,6 +59,10 @@ final class AccessRecorder {
                     path: head.extracting(request.pathRange).extracting(first: Self.pathLimit))
             } else {
                 line.write(#"","path":""#)
+            }
+            if let user = entry.user {
+                line.write(#"","user":""#)
+                line.write(path: user.utf8.span)
             }
             line.write(#"","status":"#, UInt64(clamping: connection.status))
             line.write(#","bytes":"#, connection.responseBytes)

@@ -103,6 +103,9 @@ public final class Exchange: @unchecked Sendable {
         return connection.clientRequestID
     }
 
+    /// Names the authenticated caller in the access log.
+    package func noteUser(_ name: String) { if isConnected { connection.unlogged?.user = name } }
+
     /// Notes that the caller relays the response, so that it decides when its client is too slow.
     package func noteRelayed() { if isConnected { connection.sendWatch.isRelayed = true } }
 

@@ -36,6 +36,7 @@ struct GatewayPart: Sendable {
             images: settings.imageWorkers > 0
                 ? ImageProcessor(workers: settings.imageWorkers, logger: logger) : nil,
             logger: logger)
+        context.metrics.add("s3") { gateway.writeMetrics(to: &$0) }
         var limits = Limits()
         limits.idleSeconds = process.idleSeconds
         limits.continuesWithoutBody = true
