@@ -54,6 +54,9 @@ def objects(lab, random):
     check(all(s3.get(f"pics/{name}") == name.encode() for name in names), "a name has another's content")
     check(s3.names("pics", max_keys=2) == sorted(names, key=str.encode), "the listing is wrong")
     check(s3.names("pics", prefix="a/", delimiter="/", max_keys=1) == ["a/", "a/../", "a//", "a/b"], "the common prefixes are wrong")
+    listed, head = s3.expect(200, "GET", "pics", query={"prefix": "a/b"}), s3.expect(200, "HEAD", "pics/a/b").headers
+    modified = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.strptime(head["last-modified"], "%a, %d %b %Y %H:%M:%S GMT"))
+    check(listed.all("Contents", "LastModified") + listed.all("Contents", "ETag") == [modified, head["etag"]], "a listing differs from the headers")
     check(s3.get("a/b", headers={"host": "pics.s3.test"}) == b"a/b", "a host does not name its bucket")
     s3.expect("KeyTooLongError", "PUT", "pics/" + "x" * 1025)
     s3.expect("NoSuchBucket", "PUT", "other/a")
@@ -205,6 +208,14 @@ def isolation(lab, _):
     lab.stop(other), master.kill(), shutil.rmtree(master.directory), master.start()
     lab.wait("the data volume", lambda: lab.volumes("s3_pics"))
     check(lab.request(master.port, "/col/delete?collection=s3_pics").status == 406, "new masters delete a bucket's data")
+    lab.run("volume mark -readonly", data)
+    stray = lab.wait("an id", lambda: lab.ask("/dir/assign?collection=s3_pics")["fid"])
+    check(lab.request(holder.port, f"/{stray}", "PUT", b"stray").status == 201, "an ordinary file is refused")
+    lab.join(other), lab.healthy()
+    for volume in set(lab.volumes("s3_pics")) - {int(stray.split(",")[0])}:
+        lab.run("volume mark -readonly", volume)
+    s3.put("pics/b", b"b"), lab.run("bucket sweep -wait=1s pics")
+    check(lab.request(holder.port, f"/{stray}").body == b"stray", "a sweep deletes an ordinary file")
 
 
 @follows("bucket sweep -force")

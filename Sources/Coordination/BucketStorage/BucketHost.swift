@@ -91,9 +91,10 @@ package final class BucketHost: Sendable {
         case .deleteFiles(let keys, let cookie): try await delete(keys, cookie, in: volume, submit)
         case .listFiles(let first):
             // A volume without the marker has taken no file of the bucket.
-            guard try await isMarked(volume) else { break }
             (reply.keys, reply.next) = try await environment.run(in: volume) {
-                try volume.liveKeys(in: max(first, 1)...NeedleKey.max, limit: 16 * RecordScan.limit)
+                guard let marker = try DataMarker(in: volume) else { return ([], nil) }
+                return try volume.liveKeys(
+                    in: max(first, marker.firstKey)...NeedleKey.max, limit: 16 * RecordScan.limit)
             }
         case .findMissing(let keys):
             try requireCurrent(volume)
@@ -123,7 +124,9 @@ package final class BucketHost: Sendable {
 
     /// Throws unless a name that the replica lacks does not exist.
     private func requireNames(for request: HostRequest, in volume: Volume) async throws {
-        if try await isMarked(volume) { return }
+        if try await environment.run(in: volume, { try volume.isLive(BucketName.markerKey) }) {
+            return
+        }
         switch request.operation {
         case .read(RecordKey.descriptor), .change(RecordKey.descriptor, _, _):
             guard
@@ -150,10 +153,6 @@ package final class BucketHost: Sendable {
         }
         marked.withLock { _ = $0.volumes.insert(volume.id) }
         return true
-    }
-
-    private func isMarked(_ volume: Volume) async throws -> Bool {
-        try await environment.run(in: volume) { try volume.isLive(BucketName.markerKey) }
     }
 
     private func record(_ key: NeedleKey, in volume: Volume) async throws -> NameRecord? {
@@ -184,11 +183,13 @@ package final class BucketHost: Sendable {
 
     // MARK: Data
 
-    /// Stores the file that tells a bucket's volume from one of an older collection of that name.
     private func mark(_ volume: Volume, _ submit: Submit) async throws {
-        if try await isMarked(volume) { return }
+        guard
+            let marker = try await environment.run(
+                in: volume, { try DataMarker(missingFrom: volume) })
+        else { return }
         let id = FileID(volume: volume.id, key: BucketName.markerKey, cookie: RecordKey.cookie)
-        try await apply(BucketChange(file: id, ByteBuffer(string: "S3 data\n")), to: volume, submit)
+        try await apply(BucketChange(file: id, marker.bytes), to: volume, submit)
     }
 
     /// Reads from a chunk, which never changes, so that even a stale replica may serve it.

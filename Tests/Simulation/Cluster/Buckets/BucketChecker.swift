@@ -169,7 +169,9 @@ final class BucketChecker {
         let used = Set(replicas(of: volumes.names).flatMap(usedFiles).map(\.file))
         for (volume, server) in replicas(of: volumes.data)
         where world.soundMembers(of: volume.id).contains(where: { $0 === server.machine }) {
-            let keys = (try? volume.liveKeys(in: 1...NeedleKey.max, limit: 1 << 16).keys) ?? []
+            let keys =
+                (try? volume.liveKeys(in: BucketSite.firstKey...NeedleKey.max, limit: 1 << 16).keys)
+                ?? []
             guard let key = keys.first(where: { !used.contains(File(volume: volume.id, key: $0)) })
             else { continue }
             fail(

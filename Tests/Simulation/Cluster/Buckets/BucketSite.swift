@@ -26,7 +26,8 @@ final class BucketSite: @unchecked Sendable {
     private var hosts: [ObjectIdentifier: BucketHost] = [:]
     private var deleting: [BucketName: Int] = [:]
     /// The keys below belong to the ordinary clients.
-    private var nextKey: NeedleKey = 100
+    static let firstKey: NeedleKey = 100
+    private var nextKey = firstKey
 
     typealias MemberReply = @Sendable (ChangeOutcome<Void>) -> Void
     typealias MemberCall = @Sendable (@escaping MemberReply) -> Void

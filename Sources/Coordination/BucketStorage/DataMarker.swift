@@ -1,0 +1,34 @@
+import BucketMessages
+import Bytes
+import Model
+import Needles
+
+/// The file that tells a bucket's data volume from an ordinary one; its initializers block.
+///
+/// A volume with ordinary files can come into a bucket's collection, as by a restore. The marker
+/// then says where their keys end, so that no sweep takes them for unused chunks.
+struct DataMarker: Sendable {
+    private static let text = "S3 data\n"
+
+    /// The lowest key that a sweep may delete.
+    let firstKey: NeedleKey
+
+    init?(in volume: Volume) throws {
+        guard let needle = try volume.record(BucketName.markerKey) else { return nil }
+        let bytes = try needle.bytes(at: 0, count: needle.length)
+        firstKey = bytes.getInteger(at: bytes.readerIndex + Self.text.utf8.count) ?? 1
+    }
+
+    /// Returns the marker for a volume that has none.
+    init?(missingFrom volume: Volume) throws {
+        // The keys are read first, because chunks follow as soon as another request has stored a marker.
+        firstKey = try volume.largestKey(below: .max) + 1
+        if try volume.isLive(BucketName.markerKey) { return nil }
+    }
+
+    var bytes: ByteBuffer {
+        var bytes = ByteBuffer(string: Self.text)
+        if firstKey > 1 { bytes.writeInteger(firstKey) }
+        return bytes
+    }
+}
