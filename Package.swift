@@ -122,7 +122,7 @@ let package = Package(
                 "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
                 "Sockets", "WireMessages",
             ]),
-        library(
+        confined(
             "Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",

@@ -23,12 +23,16 @@ struct XMLWriter {
         return xml.buffer
     }
 
+    @inline(__always)
     private mutating func tag(_ start: StaticString, _ name: StaticString) {
-        buffer.writeStaticString(start)
-        buffer.writeStaticString(name)
-        buffer.writeStaticString(">")
+        add(markup: start)
+        add(markup: name)
+        buffer.writeInteger(UInt8(ascii: ">"))
     }
 
+    mutating func reserve(_ count: Int) { buffer.reserveCapacity(minimumWritableBytes: count) }
+
+    @inline(__always)
     mutating func group(_ name: StaticString, _ body: (inout XMLWriter) -> Void) {
         tag("<", name)
         body(&self)
@@ -61,7 +65,16 @@ struct XMLWriter {
         group(name) { $0.buffer.writeString(String(number)) }
     }
 
-    mutating func add(markup: StaticString) { buffer.writeStaticString(markup) }
+    /// Adds a literal, whose length the compiler knows once this is inlined.
+    @inline(__always)
+    mutating func add(markup: StaticString) {
+        guard markup.hasPointerRepresentation else { return buffer.writeStaticString(markup) }
+        let count = markup.utf8CodeUnitCount
+        unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: count) { memory in
+            unsafe memory.baseAddress?.copyMemory(from: markup.utf8Start, byteCount: count)
+            return count
+        }
+    }
 
     /// Adds a name that the client knows, and encodes it if it would make the document unreadable.
     mutating func add(_ element: StaticString, readable name: [UInt8]) {
@@ -88,7 +101,16 @@ struct XMLWriter {
 
     mutating func add(_ etag: ETag) {
         add(markup: "<ETag>\"")
-        buffer.writeString(etag.description)
+        func digit(_ value: UInt8) -> UInt8 { value &+ (value < 10 ? 0x30 : 0x57) }
+        unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 2 * etag.md5.count) {
+            memory in
+            for (index, byte) in etag.md5.enumerated() {
+                unsafe memory[2 * index] = digit(byte >> 4)
+                unsafe memory[2 * index + 1] = digit(byte & 15)
+            }
+            return 2 * etag.md5.count
+        }
+        if etag.parts > 0 { buffer.writeString("-\(etag.parts)") }
         add(markup: "\"</ETag>")
     }
 
@@ -96,18 +118,18 @@ struct XMLWriter {
     mutating func add(_ name: StaticString, time: UInt64) {
         let (days, second) = Int(time / 1000).quotientAndRemainder(dividingBy: 86_400)
         let date = CivilDate(daysSince1970: days)
-        func put(_ value: Int, _ suffix: StaticString) {
-            buffer.writeInteger(UInt16(0x3030 + (value / 10 % 10) << 8 + value % 10))
-            buffer.writeStaticString(suffix)
+        func pair(_ value: Int, at place: UInt64) -> UInt64 {
+            UInt64((value / 10 % 10) << 8 + value % 10) << (48 - 8 * place)
         }
         tag("<", name)
-        put(date.year / 100, "")
-        put(date.year, "-")
-        put(date.month, "-")
-        put(date.day, "T")
-        put(second / 3600, ":")
-        put(second / 60 % 60, ":")
-        put(second % 60, ".000Z")
+        // The constants are the texts `0000-00-`, `00T00:00` and `:00.000Z`.
+        buffer.writeInteger(
+            0x3030_3030_2d30_302d | pair(date.year / 100, at: 0) | pair(date.year, at: 2)
+                | pair(date.month, at: 5))
+        buffer.writeInteger(
+            0x3030_5430_303a_3030 | pair(date.day, at: 0) | pair(second / 3600, at: 3)
+                | pair(second / 60 % 60, at: 6))
+        buffer.writeInteger(0x3a30_302e_3030_305a | pair(second % 60, at: 1))
         tag("</", name)
     }
 

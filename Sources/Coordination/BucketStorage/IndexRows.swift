@@ -38,6 +38,8 @@ extension NameTable {
         let after = space + query.after + (isWithinName ? Row.suffix(query.afterUpload) : []) + [0]
         var next: [UInt8]? = prefix.lexicographicallyPrecedes(after) ? after : prefix
         var reply = HostReply()
+        reply.names.reserveCapacity(query.limit)
+        var fields = ByteBuffer()
         func add(_ entry: ListedName) -> Bool {
             reply.isTruncated = reply.names.count == query.limit
             if !reply.isTruncated { reply.names.append(entry) }
@@ -48,7 +50,9 @@ extension NameTable {
                 guard row.name.starts(with: prefix) else { return false }
                 let name = row.name.dropFirst().dropLast(
                     query.listsUploads ? UploadID.textLength + 1 : 0)
-                let summary = try ListedName.Summary(decoding: ByteBuffer(bytes: row.value[16...]))
+                fields.clear()
+                fields.writeBytes(row.value[16...])
+                let summary = try ListedName.Summary(from: &fields)
                 if query.listsUploads, summary.upload == nil || name.count < query.prefix.count {
                     return true
                 }

@@ -26,7 +26,7 @@ final class CallContext {
     static let contentLimit: UInt64 = 5 << 30
     private static let documentLimit: UInt64 = 4 << 20
 
-    private(set) var call: S3Call
+    let call: S3Call
     let keys: KeyRing
     let shared: Shared
     let memory: TransferMemory.Share

@@ -26,6 +26,7 @@ struct ListingCalls {
         ) -> S3Response {
             .document(root) { xml in
                 xml.encodesNames = encodesNames
+                xml.reserve(256 * names.count)
                 head(&xml)
                 // AWS's clients do not decode the prefix in a listing of version 1.
                 xml.encodesNames =

@@ -3,7 +3,9 @@ import HTTPServer
 import Model
 
 /// The head of an S3 request: its bucket, name, parameters and headers.
-struct S3Call: Sendable {
+///
+/// It is a class because every step of a request would otherwise copy its many references.
+final class S3Call {
     static let nameLimit = 1024
     private static let metadataLimit = 2048
     private static let headerLimit = 8192
@@ -33,7 +35,7 @@ struct S3Call: Sendable {
         self.http = http
         query = http.query
         sentHeaders = try Fields(of: http)
-        headers = sentHeaders
+        var headers = sentHeaders
         for (sent, value) in query.items.prefix(Fields.limit) {
             // AWS's SDK for JavaScript puts the checksum of an empty body into the URLs that it signs.
             guard case let name = sent.lowercased(), name.hasPrefix("x-amz-"), headers[name] == nil,
@@ -45,6 +47,7 @@ struct S3Call: Sendable {
             query.malformed.isEmpty,
             query.items.count <= Fields.limit
         else { throw Self.invalidURI }
+        self.headers = headers
         self.path = path
         if !domains.isEmpty, let label = Self.label(in: self["host"] ?? "", below: domains) {
             (bucket, name) = try Self.split(label + path)
@@ -68,7 +71,7 @@ struct S3Call: Sendable {
     }
 
     /// Takes the name and the headers from a form, since nothing else of its request is signed.
-    mutating func adopt(_ form: Fields) throws {
+    func adopt(_ form: Fields) throws {
         guard let key = form["key"], !key.isEmpty else {
             throw S3Error.invalidArgument("the form needs the field key before its file")
         }

@@ -25,8 +25,7 @@ public enum HashFunction: Int, CaseIterable, Sendable {
     /// Returns the message authentication code (HMAC, RFC 2104) of `bytes` under `key`.
     public func code(for bytes: [UInt8], key: [UInt8]) -> [UInt8] {
         let key = key.count > blockBytes ? digest(key) : key
-        let inner = digest(pad(key, with: 0x36) + bytes)
-        return digest(pad(key, with: 0x5c) + inner)
+        return digest(digest(bytes, after: key, paddedWith: 0x36), after: key, paddedWith: 0x5c)
     }
 
     /// Verifies that `code` is the HMAC of `bytes` under `key`, with a constant-time comparison.
@@ -34,8 +33,14 @@ public enum HashFunction: Int, CaseIterable, Sendable {
         areEqual(code, self.code(for: bytes, key: key))
     }
 
-    private func pad(_ key: [UInt8], with value: UInt8) -> [UInt8] {
-        key.map { $0 ^ value } + [UInt8](repeating: value, count: blockBytes - key.count)
+    private func digest(_ bytes: [UInt8], after key: [UInt8], paddedWith value: UInt8) -> [UInt8] {
+        var block = InlineArray<128, UInt8>(repeating: value)
+        for index in key.indices { block[index] ^= key[index] }
+        let context = DigestContext.take(self)
+        defer { context.giveBack() }
+        unsafe context.update(block.span.extracting(first: blockBytes).bytes)
+        unsafe context.update(bytes.span.bytes)
+        return context.finish()
     }
 
     private var blockBytes: Int {
