@@ -68,7 +68,9 @@ package final class BucketChange: Sendable {
         guard let content else {
             return volume.delete(id.key, cookie: id.cookie, condition: condition) { [self] result in
                 // Each attempt proves the damage anew, and no gateway can change a record while it lasts.
-                guard needsDamage, case .failure(.damaged) = result else {
+                guard needsDamage, case .failure(let error) = result,
+                    volume.isDamage(error, of: id.key)
+                else {
                     return finish(result.map { _ in })
                 }
                 volume.delete(id.key, cookie: id.cookie) { finish($0.map { _ in }) }

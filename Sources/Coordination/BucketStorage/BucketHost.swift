@@ -204,10 +204,14 @@ package final class BucketHost: Sendable {
             return part
         }
         let bytes = try await environment.run(in: volume) {
-            try volume.read(
-                key, cookie: cookie, includeDeleted: true, streamsBase: false,
-                acceptsOutdated: true,
-                extent: .parts)?.bytes(at: offset, count: count)
+            do {
+                return try volume.read(
+                    key, cookie: cookie, includeDeleted: true, streamsBase: false,
+                    acceptsOutdated: true,
+                    extent: .parts)?.bytes(at: offset, count: count)
+            } catch  where volume.isDamage(error, of: key) {
+                throw BucketError(.failed, "\(error)")
+            }
         }
         if let bytes { return bytes }
         try requireCurrent(volume)

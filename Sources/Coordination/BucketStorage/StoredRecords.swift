@@ -67,7 +67,16 @@ extension Volume {
             _ = try record(key).map(NameRecord.init(stored:))
             return false
         } catch {
-            return BucketError(error).kind == .failed
+            return isDamage(error, of: key)
+        }
+    }
+
+    /// Returns whether a read has failed because of damage, which includes a bad sector that a scrub has confirmed.
+    func isDamage(_ error: any Error, of key: NeedleKey) -> Bool {
+        if case NeedleError.io = error {
+            damagedKeys.contains(key)
+        } else {
+            BucketError(error).kind == .failed
         }
     }
 

@@ -1,3 +1,4 @@
+import Locks
 import Allocation
 import BucketMessages
 import Buckets
@@ -50,6 +51,34 @@ private let content = Array("part".utf8)
             try run.perform { try await $0.get(name) }
             try run.world.run(for: second)
             run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    @Test(arguments: [false, true]) func aCheckRemovesTheObjectsInABadSector(ofNames: Bool) {
+        BucketScript.play(replication: 0) { run in
+            try run.perform { client in
+                for number in 0..<200 {
+                    _ = try await BucketObject(Array("\(number)".utf8), in: client.bucket).put(
+                        MemorySource([1, 2, 3] + repeatElement(0, count: 29)), headers: []
+                    ) { _ in }
+                }
+            }
+            let volumes = run.world.register.catalog.buckets[BucketRun.buckets[0]]
+            let id = try #require((ofNames ? volumes.names : volumes.data).min())
+            let volume = try #require(run.world.servers(with: id).first?.volumes[id])
+            try volume.checkpoint()
+            let file = try #require(
+                volume.state.withLock { $0.generation.data.file } as? SimulatedFile)
+            file.inode.badRange.withLock { $0 = 4096..<8192 }
+            _ = try volume.verifyRecords()
+            let lost = volume.damagedKeys.count
+            try run.perform { try await $0.check() }
+            let left = try run.world.finish {
+                try await BucketLife(run.client().bucket).usage().objects
+            }
+            try run.world.expect(
+                lost > 0 && left == 200 - lost && volume.damagedKeys.isEmpty,
+                "\(lost) objects to go, and not \(200 - left)")
         }
     }
 

@@ -24,6 +24,7 @@ final class BucketSite: @unchecked Sendable {
     var relay: ((BucketChange, _ send: @escaping MemberCall, @escaping MemberReply) -> Void)?
     private(set) var collections: [VolumeID: String] = [:]
     private var hosts: [ObjectIdentifier: BucketHost] = [:]
+    private var grownAt: Ticks = 0
     private var deleting: [BucketName: Int] = [:]
     /// The keys below belong to the ordinary clients.
     static let firstKey: NeedleKey = 100
@@ -114,7 +115,10 @@ final class BucketSite: @unchecked Sendable {
                 let id = world.pick(
                     from: all.filter { ReplicaSet($0, in: leader.map)?.isAssignable == true })
             else {
-                if all.count < 3 || !world.isFaulty, !isCreating(in: bucket, by: leader) {
+                // A new volume takes files only after its heartbeat, for which a real leader waits too.
+                let mayGrow = !world.isFaulty && world.now > grownAt + 3 * second
+                if all.count < 3 || mayGrow, !isCreating(in: bucket, by: leader) {
+                    grownAt = world.now
                     try await create(firstOf: [data], by: leader)
                 }
                 throw BucketError(.unavailable, "no volume is writable")
