@@ -77,7 +77,7 @@ def signed_form(conditions, signer="admin", age=0):
 
 def urls(lab, _):
     metrics, log = lab.free_port(), lab.base / "access.log"
-    s3, path = lab.begin(flags=[f"-metricsPort={metrics}", f"-accessLog={log}"]), quote("/pics/a b+\u00e9")
+    s3, path = lab.begin(flags=[f"-metricsPort={metrics}", f"-accessLog={log}", "-domainName=s3.test"]), quote("/pics/a b+\u00e9")
 
     def current(method, age=0):
         return signed_url(s3, method, path, age)
@@ -95,6 +95,8 @@ def urls(lab, _):
         gives("SignatureDoesNotMatch", s3.fetch("PUT", sign("PUT") + "&x-amz-copy-source=pics/b"))
         check(s3.fetch("PUT", sign("PUT"), headers={"x-amz-meta-a": "b"}).status == 403, "an unsigned header is taken")
         check(s3.fetch("GET", url).body == sign.__name__.encode(), "a refused request has had an effect")
+    for host, result in ("pics.s3.test", 200), ("pics/other.s3.test", "InvalidBucketName"):
+        gives(result, s3.fetch("PUT", legacy("PUT").removeprefix("/pics"), headers={"host": host}))
     reply = gives("SignatureDoesNotMatch", s3.fetch("GET", url := current("GET"), headers={"host": "rewritten"}))
     check(reply.all("RequestId") == [reply.headers["x-amz-request-id"]], "the error has another id than its response")
     lab.wait("the host in the log", lambda: "rewritten" in lab.nodes[-1].log())

@@ -50,6 +50,8 @@ final class S3Call {
         self.headers = headers
         self.path = path
         if !domains.isEmpty, let label = Self.label(in: self["host"] ?? "", below: domains) {
+            // Signature V2 does not cover the host, which must therefore add nothing to the name.
+            guard !label.contains(UInt8(ascii: "/")) else { throw Self.invalidBucket }
             (bucket, name) = try Self.split(label + path)
             isVirtualHost = true
         } else if path.count > 1 {
@@ -83,6 +85,7 @@ final class S3Call {
         }
     }
 
+    private static let invalidBucket = S3Error(400, "InvalidBucketName", BucketName.rule)
     private static let invalidURI = S3Error(
         400, "InvalidURI",
         "the URL must be percent-encoded UTF-8, with at most \(Fields.limit) parameters")
@@ -90,7 +93,7 @@ final class S3Call {
     private static func split(_ path: [UInt8]) throws -> (BucketName, [UInt8]) {
         let first = path.prefix { $0 != UInt8(ascii: "/") }
         guard let bucket = BucketName(String(decoding: first, as: UTF8.self)) else {
-            throw S3Error(400, "InvalidBucketName", BucketName.rule)
+            throw invalidBucket
         }
         let name = Array(path.dropFirst(first.count + 1))
         try check(name: name)
