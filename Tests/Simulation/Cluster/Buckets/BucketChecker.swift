@@ -193,6 +193,11 @@ final class BucketChecker {
             damaged.insert(File(volume: id, key: key)).inserted
         else { return false }
         world.tell("key \(String(key, radix: 16)) is damaged")
+        // The file may be another cluster's, whose loss is then the fault's doing.
+        defer {
+            server.readings[id] = nil
+            world.losses.noteFault(of: id, on: server.machine)
+        }
         guard wholeSector else {
             file.inode.rot(at: Int(entry.offset) + RecordHeader.length + 4)
             return true
