@@ -382,6 +382,8 @@ private struct AttemptResult {
                 mayHaveEffect = true
             case .failure(.wrongEpoch):
                 endsEpoch = true
+                // The same holds here, and after a local refusal no retry would end the epoch.
+                if localError != nil { mayHaveEffect = true }
                 lines.append("\(peer): its replica is not active")
             case .failure(.refused(let reason)):
                 refuser = peer
