@@ -23,6 +23,8 @@ package final class BucketHost: Sendable {
     private let trustedTime: @Sendable () -> TrustedTime
     /// The volumes whose marker was found, and until when that spares their requests a read.
     private let marked = Mutex((volumes: Set<VolumeID>(), until: Duration.zero))
+    /// The data volumes whose marker this server has seen acknowledged.
+    private let confirmed = Mutex<Set<VolumeID>>([])
 
     /// Creates a host; `spawn` starts work that outlives a request.
     package init(
@@ -82,7 +84,9 @@ package final class BucketHost: Sendable {
             reply = try await indexes.list(query, in: volume)
             try requireCurrent(volume)
         case .writeFile(let key, let cookie, let bytes):
-            if !isKnownAsMarked(volume) { try await mark(volume, submit) }
+            if !isKnownAsMarked(volume) || !confirmed.withLock({ $0.contains(volume.id) }) {
+                try await mark(volume, submit)
+            }
             let id = FileID(volume: volume.id, key: key, cookie: cookie)
             try await apply(BucketChange(file: id, bytes), to: volume, submit)
         case .readFile(let key, let cookie, let offset, let count):
@@ -183,13 +187,15 @@ package final class BucketHost: Sendable {
 
     // MARK: Data
 
+    /// Has all members store the marker, since one that is merely present may still be undone.
     private func mark(_ volume: Volume, _ submit: Submit) async throws {
         guard
             let marker = try await environment.run(
-                in: volume, { try DataMarker(missingFrom: volume) })
+                in: volume, { try DataMarker(for: volume) })
         else { return }
         let id = FileID(volume: volume.id, key: BucketName.markerKey, cookie: RecordKey.cookie)
         try await apply(BucketChange(file: id, marker.bytes), to: volume, submit)
+        confirmed.withLock { _ = $0.insert(volume.id) }
     }
 
     /// Reads from a chunk, which never changes, so that even a stale replica may serve it.

@@ -13,17 +13,23 @@ struct DataMarker: Sendable {
     /// The lowest key that a sweep may delete.
     let firstKey: NeedleKey
 
+    private init(firstKey: NeedleKey) { self.firstKey = firstKey }
+
     init?(in volume: Volume) throws {
         guard let needle = try volume.record(BucketName.markerKey) else { return nil }
         let bytes = try needle.bytes(at: 0, count: needle.length)
         firstKey = bytes.getInteger(at: bytes.readerIndex + Self.text.utf8.count) ?? 1
     }
 
-    /// Returns the marker for a volume that has none.
-    init?(missingFrom volume: Volume) throws {
+    /// Returns the marker that a volume has or should get, or `nil` if its own is damaged.
+    init?(for volume: Volume) throws {
         // The keys are read first, because chunks follow as soon as another request has stored a marker.
-        firstKey = try volume.largestKey(below: .max) + 1
-        if try volume.isLive(BucketName.markerKey) { return nil }
+        let next = try volume.largestKey(below: .max) + 1
+        do {
+            self = try DataMarker(in: volume) ?? DataMarker(firstKey: next)
+        } catch  where volume.isDamage(error, of: BucketName.markerKey) {
+            return nil
+        }
     }
 
     var bytes: ByteBuffer {
