@@ -1,3 +1,5 @@
+import Replication
+import Bytes
 import Locks
 import Allocation
 import BucketMessages
@@ -125,6 +127,28 @@ private let content = Array("part".utf8)
     }
 
     // MARK: Outcomes
+
+    @Test func membersAgreeAfterAWriteThatOnlyItsDuplicateHasStored() {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            let id = try #require(
+                run.world.register.catalog.buckets[BucketRun.buckets[0]].data.min())
+            let members = run.world.servers(with: id)
+            let write = HostRequest(
+                .writeFile(50, cookie: 1, ByteBuffer(bytes: content)), in: id,
+                of: BucketRun.buckets[0])
+            run.site.relay = { _, send, reply in send { _ in reply(.failure(.wrongEpoch(id))) } }
+            members[0].volumes[id]?.setReadOnly("a full disk")
+            try run.world.outcome(
+                of: run.world.start { try await run.site.perform(write, on: members[0]) })
+            try run.world.expect(
+                members[1].volumes[id]?.isLive(50) == true, "the duplicate to be applied")
+            members[0].volumes[id]?.setReadOnly(nil)
+            try run.world.run(for: 5 * second)
+            try run.world.expect(
+                Set(members.map { try $0.volumes[id]?.isLive(50) }).count == 1, "equal members")
+        }
+    }
 
     @Test func aCreateThatIsRepeatedAfterADeleteIsUnknown() {
         BucketScript.play(catching: [.repeatedCreate, .unknownAsRefused]) { run in
