@@ -11,6 +11,7 @@ struct IndexUpdate {
 
     let volume: Volume
     let table: NameTable
+    let scratchPath: String
     /// Throws once the work should stop.
     let proceed: () throws -> Void
 
@@ -65,7 +66,7 @@ struct IndexUpdate {
         guard differing > 0 else { return }
         try forEachRow { try sums[slice($0.key)] == 0 || volume.isLive($0.key) }
         let sorter = RowSorter(
-            into: table, scratchPath: volume.orderedIndexPaths.scratch,
+            into: table, scratchPath: scratchPath,
             expectedRows: files * differing / sums.count)
         try forEachRecord { state in
             guard sums[slice(state.key)] != 0, let needle = try volume.record(state.key) else {

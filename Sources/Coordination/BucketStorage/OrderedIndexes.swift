@@ -9,7 +9,8 @@ import Replication
 /// Keeps an index by name beside each of a server's names volumes, which only listings use.
 ///
 /// An index stores no position. It is compared with its volume whenever it is opened, so that no
-/// crash, restore or earlier release can leave it wrong.
+/// crash, restore or earlier release can leave it wrong. While the volume's disk is full, the index
+/// is in a temporary directory, because clients list a bucket in order to empty it.
 package final class OrderedIndexes: Sendable {
     package typealias Spawn = @Sendable (@escaping @Sendable () async -> Void) -> Void
 
@@ -21,6 +22,13 @@ package final class OrderedIndexes: Sendable {
         var isUpdating = false
         /// Why the last update has failed, and the time before which no long one is tried again.
         var failure: (error: BucketError, until: Duration)?
+        /// The directory that has the table instead of a full disk, and when that disk is tried again.
+        var refuge: (directory: ScratchDirectory, until: Duration)?
+
+        var paths: (index: String, scratch: String) {
+            refuge.map { ($0.directory.path + "/index", $0.directory.path + "/scratch") }
+                ?? volume.orderedIndexPaths
+        }
 
         var backlog: UInt64 {
             let head = volume.position
@@ -35,6 +43,9 @@ package final class OrderedIndexes: Sendable {
     private static let longBacklog: UInt64 = 16 << 20
     private static let waitLimit = Duration.seconds(2)
     private static let retryDelay = Duration.seconds(10)
+    private static let refugeTime = Duration.seconds(3600)
+    /// The free space that a temporary directory needs, beside three times the size of the names volume.
+    private static let refugeBytes: UInt64 = 16 << 20
 
     private let environment: any ReplicaEnvironment
     private let spawn: Spawn
@@ -74,11 +85,9 @@ package final class OrderedIndexes: Sendable {
 
     /// Updates the indexes that are far behind, and closes those whose volumes are no longer open.
     package func maintain(_ volumes: [Volume]) async {
-        for volume in state.withLock({ $0.entries.values.map(\.volume) }).sorted(by: {
-            $0.id < $1.id
-        })
-        where environment.volume(volume.id) !== volume {
-            _ = try? await update(volume)
+        let entries = state.withLock { Array($0.entries.values) }
+        for entry in entries.filter(isObsolete).sorted(by: { $0.volume.id < $1.volume.id }) {
+            _ = try? await update(entry.volume)
         }
         for volume in volumes {
             let entry = entry(of: volume)
@@ -91,6 +100,11 @@ package final class OrderedIndexes: Sendable {
     package func close() {
         let entries = state.withLock { exchange(&$0, with: ([:], true)).entries }
         for entry in entries.values { entry.table?.close() }
+    }
+
+    private func isObsolete(_ entry: Entry) -> Bool {
+        environment.volume(entry.volume.id) !== entry.volume
+            || entry.refuge.map { $0.until < environment.now } == true
     }
 
     private func entry(of volume: Volume) -> Entry {
@@ -109,8 +123,15 @@ package final class OrderedIndexes: Sendable {
         guard let entry else { return false }
         do {
             try await environment.run(in: volume) { [self] in
-                guard environment.volume(id) === entry.volume else { return retire(entry) }
-                try discardingDamage(of: entry.volume) { try update(entry) }
+                guard !isObsolete(entry) else { return retire(entry) }
+                do {
+                    try discardingDamage(of: entry.volume) { try update(entry) }
+                } catch let error as LMDBError {
+                    guard case .diskFull = error, let moved = moveToRefuge(entry.volume) else {
+                        throw error
+                    }
+                    try discardingDamage(of: entry.volume) { try update(moved) }
+                }
             }
             return true
         } catch {
@@ -123,11 +144,23 @@ package final class OrderedIndexes: Sendable {
         }
     }
 
+    /// Gives an entry that is being updated a new temporary directory, if one has room.
+    private func moveToRefuge(_ volume: Volume) -> Entry? {
+        let bytes = Self.refugeBytes + 3 * volume.position.offset
+        guard let directory = try? ScratchDirectory(freeBytes: bytes) else { return nil }
+        var moved = Entry(volume: volume, isUpdating: true)
+        moved.refuge = (directory, environment.now + Self.refugeTime)
+        state.withLock { $0.entries.updateValue(moved, forKey: volume.id) }?.table?.close()
+        return moved
+    }
+
     private func update(_ entry: Entry) throws {
         let volume = entry.volume
-        let table = try entry.table ?? NameTable(path: volume.orderedIndexPaths.index)
+        let table = try entry.table ?? NameTable(path: entry.paths.index)
         if entry.table == nil { state.withLock { $0.entries[volume.id]?.table = table } }
-        let position = try IndexUpdate(volume: volume, table: table) { [self] in
+        let position = try IndexUpdate(
+            volume: volume, table: table, scratchPath: entry.paths.scratch
+        ) { [self] in
             guard state.withLock({ $0.isClosed }) || environment.volume(volume.id) !== volume else {
                 return
             }
@@ -137,7 +170,8 @@ package final class OrderedIndexes: Sendable {
             // A listing may have found the table damaged meanwhile.
             let kept = state.entries[volume.id]?.table
             state.entries[volume.id] = Entry(
-                volume: volume, table: kept, position: kept == nil ? nil : position)
+                volume: volume, table: kept, position: kept == nil ? nil : position,
+                refuge: entry.refuge)
         }
     }
 
@@ -159,7 +193,7 @@ package final class OrderedIndexes: Sendable {
                 state.entries[volume.id]?.position = nil
                 return state.entries[volume.id]?.table.take()
             }
-            NameTable.remove(at: volume.orderedIndexPaths.index)
+            NameTable.remove(at: entry(of: volume).paths.index)
             table?.close()
             throw error
         }

@@ -26,14 +26,17 @@ package final class ScratchDirectory: Sendable {
     private let lock: DirectoryLock?
     private let registration: Int
 
-    package init() throws(NeedleError) {
+    package convenience init() throws(NeedleError) { try self.init(freeBytes: 0) }
+
+    /// Creates the directory on a file system that has at least `freeBytes` available.
+    package init(freeBytes: UInt64) throws(NeedleError) {
         ScratchDirectory.sweep
         var path = ""
         var lock = DirectoryLock?.none
         // Retry, because another process's `sweep` can remove the directory before it is locked.
         for _ in 0..<3 where lock == nil || !PosixDisk().exists(path) {
             try? PosixDisk().remove(path)
-            path = try ScratchDirectory.make(prefix: ScratchDirectory.prefix)
+            path = try ScratchDirectory.make(prefix: ScratchDirectory.prefix, freeBytes: freeBytes)
             lock = try? DirectoryLock(existing: path)
         }
         self.path = path
@@ -59,8 +62,10 @@ package final class ScratchDirectory: Sendable {
     }
 
     /// Creates a directory, which the caller must remove, in the first writable one of `bases`.
-    static func make(prefix: String = "weed-index-") throws(NeedleError) -> String {
-        for base in bases {
+    static func make(prefix: String = "weed-index-", freeBytes: UInt64 = 0) throws(NeedleError)
+        -> String
+    {
+        for base in bases where ((try? PosixDisk().space(at: base).available) ?? 0) >= freeBytes {
             let path = "\(base)/\(prefix)\(hex(UInt64.random(in: .min ... .max)))"
             if unsafe mkdir(path, 0o700) == 0 { return path }
         }
