@@ -22,7 +22,7 @@ import Testing
         "OPTIONS /pics/b": "reader writer lister folder stranger nobody",
         "GET /pics?policy": "", "PUT /pics?lifecycle": "", "DELETE /pics?cors": "",
         "GET /pics?acl": "reader", "GET /pics/a/b?acl": "reader folder",
-        "PUT /pics/b?acl": "writer",
+        "PUT /pics/b?acl": "writer", "PUT /pics?acl": "",
         "GET /pics": "lister public", "GET /pics?prefix=a/": "lister folder public",
         "GET /pics?prefix=a": "lister public",
         "GET /pics?versions": "lister", "GET /pics?uploads": "lister",

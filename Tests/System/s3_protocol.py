@@ -197,6 +197,8 @@ def refusals(lab, _):
                          rule(more="<Transition/>"): "NotImplemented", rule().replace("Days", "Date"): "NotImplemented", rule("logs/"): "MalformedXML",
                          rule(more="<Prefix>a</Prefix>"): "MalformedXML", rule("<Prefix><a>b</a></Prefix>"): "MalformedXML", rule(days=0): "InvalidArgument"}.items():
         s3.expect(result, "PUT", "pics", lifecycle(text), {"lifecycle": ""})
+    s3.expect("NotImplemented", "PUT", "pics/a", headers={"x-amz-checksum-algorithm": "SHA512"})
+    s3.expect("NotImplemented", "POST", "pics/a", query={"uploads": ""}, headers={"x-amz-checksum-sha512": "AA=="})
     s3.expect("InvalidArgument", "PUT", "pics/a", query={"x-amz-meta-a": "two\nlines"})
     for name, status in {"policy": 404, "lifecycle": 404, "encryption": 404, "object-lock": 404, "website": 404, "versioning": 200, "logging": 200, "notification": 200}.items():
         if name not in ("policy", "lifecycle"):

@@ -77,6 +77,7 @@ struct Identity: Sendable {
             guard knows(bucket, by: .write) else { throw refusal(.write, bucket) }
         case .createBucket, .deleteBucket, .getSetting, .putSetting, .deleteSetting:
             try require(.admin, bucket)
+        case .putACL where request.name.isEmpty: try require(.admin, bucket)
         case .listObjects, .listVersions, .listUploads:
             try require(.list, bucket, request.bytes("prefix"))
         case .getObject, .getObjectDefault, .getACL: try require(.read, bucket, request.name)

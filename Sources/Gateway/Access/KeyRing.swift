@@ -78,6 +78,14 @@ package final class KeyRing: Sendable, CustomReflectable {
                     throw Invalid(description: "\(place) has an empty accessKey or secretKey")
                 }
                 guard
+                    [credential.accessKey, credential.secretKey].allSatisfy({
+                        $0.first?.isWhitespace == false && $0.last?.isWhitespace == false
+                    })
+                else {
+                    throw Invalid(
+                        description: "\(place) has a key that begins or ends with a space")
+                }
+                guard
                     keys.updateValue((credential.secretKey, identity), forKey: credential.accessKey)
                         == nil
                 else {

@@ -44,6 +44,10 @@ enum Operation: CaseIterable {
             else { continue }
             throw S3Error.notImplemented(refused.harmless.isEmpty ? name : "this value of \(name)")
         }
+        _ = try BodyChecksum.Algorithm(call)
+        if let name = call[UploadChecksum.algorithmHeader], !name.isEmpty {
+            _ = try BodyChecksum.Algorithm(named: name)
+        }
         try S3Call.check(version: call.query["versionId"])
     }
 
