@@ -132,7 +132,8 @@ let package = Package(
         library(
             "Commands/Backup",
             [
-                "AdminClient", "AdminDocuments", "Bytes", "ClusterClient", "Locks", "Log",
+                "AdminClient", "AdminDocuments", "BucketMessages", "Buckets", "Bytes",
+                "ClusterClient", "Locks", "Log",
                 "Metrics", "Model", "Needles", "PeerCalls", "Platform", "RPC", "ReplicaControl",
                 "VolumeCopy", "WireMessages",
             ]),
@@ -258,7 +259,8 @@ let package = Package(
         tests(
             "BackupTests",
             [
-                "AdminClient", "AdminDocuments", "Backup", "Bytes", "ClusterClient", "Locks", "Log",
+                "AdminClient", "AdminDocuments", "Backup", "BucketMessages", "Buckets", "Bytes",
+                "ClusterClient", "Locks", "Log",
                 "Model", "Needles", "Platform", "ReplicaControl", "TestSupport", "VolumeCopy",
                 "WireMessages",
             ]),

@@ -39,13 +39,15 @@ struct BackupWorld: Sendable {
     func backUp(
         _ options: BackupOptions = BackupOptions(),
         _ console: RecordingConsole = RecordingConsole(),
-        steps: Steps = Steps(), meanwhile: @escaping @Sendable () async throws -> Void = {}
+        steps: Steps = Steps(), meanwhile: @escaping @Sendable () async throws -> Void = {},
+        listing: @escaping @Sendable () async throws -> Void = {}
     ) async throws -> Generation {
         var options = options
         options.retryPause = .zero
         options.roundPause = .zero
         options.syncInterval = .zero
-        let source = ModelConnection(cluster: cluster, steps: steps, bug: bug, meanwhile: meanwhile)
+        let source = ModelConnection(
+            cluster: cluster, steps: steps, bug: bug, meanwhile: meanwhile, listing: listing)
         return try await steps.run { [options] in
             try await BackupRun.perform(
                 from: source, to: directory(console, steps: steps), options, report: console.report)
@@ -64,7 +66,8 @@ struct BackupWorld: Sendable {
         let console = RecordingConsole()
         try await steps.run {
             let run = RestoreRun(
-                from: try GenerationReader(directory(console), number), to: connection, options)
+                from: try GenerationReader(directory(console), number), to: connection,
+                buckets: connection, options)
             guard files.isEmpty else { return try await run.restore(files, report: console.report) }
             try await run.restore(scope, report: console.report)
         }.get()

@@ -1,4 +1,5 @@
 import AdminDocuments
+import Buckets
 import FoundationEssentials
 import Log
 import Model
@@ -20,6 +21,8 @@ struct ModelConnection: Sendable {
     var bug: PlantedBug?
     /// What other clients do before a request.
     var meanwhile: @Sendable () async throws -> Void = {}
+    /// What they do before a listing of the volumes.
+    var listing: @Sendable () async throws -> Void = {}
 
     fileprivate func request<Value>(_ body: () async throws -> Value) async throws -> Value {
         guard steps.take() else { throw Steps.Stopped() }
@@ -56,7 +59,8 @@ extension ModelConnection: BackupSource {
     }
 
     func volumes(in scope: VolumeScope) async throws -> SourceVolumes {
-        try await request {
+        try await listing()
+        return try await request {
             let rows = cluster.volumes.filter {
                 scope.contains($0.info.name) && (!$0.isDown || bug != .unavailableVolumesAreLeftOut)
             }
@@ -139,6 +143,13 @@ private struct ModelTransfer: ReplicaTransfer {
     func heal(
         _ damaged: Set<NeedleKey>, of name: VolumeName, from replicas: [PeerAddress], logger: Logger
     ) -> Set<NeedleKey> { damaged }
+}
+
+extension ModelConnection: BucketAccess {
+    func perform<Value>(in name: BucketName, _ body: (Bucket) async throws -> Value) throws -> Value
+    {
+        throw ClientFailure("the model has no gateway")
+    }
 }
 
 extension ModelConnection: RestoreTarget {

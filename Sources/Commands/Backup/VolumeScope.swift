@@ -45,13 +45,22 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
     package var isEverything: Bool { volume == nil && collection == nil }
 
     package func contains(_ name: VolumeName) -> Bool {
-        includes(name.id) && collection?.isExactly(name.collection) ?? true
+        includes(name.id) && selects(collection: name.collection)
+    }
+
+    /// The collection of a bucket's names, which is selected with that of its data.
+    var namesCollection: String? {
+        collection.flatMap(BucketName.init(dataCollection:))?.namesCollection
+    }
+
+    func selects(collection name: String) -> Bool {
+        collection?.isExactly(name) != false || name == namesCollection
     }
 
     /// Whether every volume of another scope is in this one.
     func covers(_ other: VolumeScope) -> Bool {
         (!namesVolumes || (other.namesVolumes && other.ids.allSatisfy(includes)))
-            && collection.map { other.collection?.isExactly($0) == true } ?? true
+            && (collection == nil || other.collection.map(selects(collection:)) == true)
     }
 
     package var description: String {
@@ -59,6 +68,11 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
             + (collection.map { $0.isEmpty ? " without a collection" : " in collection \"\($0)\"" }
                 ?? "")
     }
+}
+
+extension VolumeName {
+    /// The position of a volume in a backup or restore, both of which take the names of buckets first.
+    var copyOrder: (Int, VolumeID) { (BucketName.holdsNames(collection) ? 0 : 1, id) }
 }
 
 /// A callback that receives each volume's result as soon as it is known.

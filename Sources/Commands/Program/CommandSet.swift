@@ -19,7 +19,8 @@ enum CommandSet {
         Command.topic(
             "Backup",
             [
-                BackupCommand.command, RestoreCommand.command, StorageCommandSet.export,
+                BackupCommand.command, RestoreCommand.command,
+                StorageCommandSet.export { try BucketSession($0) },
                 CompareCommand.command,
             ]),
         Command.topic("Offline", StorageCommandSet.offline),

@@ -16,6 +16,16 @@ package struct BucketLife {
         }
     }
 
+    /// Returns the names volume, or `nil` if the cluster has none, or several.
+    package func namesVolume() async throws -> VolumeID? {
+        do {
+            return try await environment.askPatiently(LeaderRequest(.find, bucket.name)).volume
+        } catch {
+            guard error.kind == .noBucket || error.kind == .failed else { throw error }
+            return nil
+        }
+    }
+
     /// Returns when the bucket was created, in Unix milliseconds.
     package func creationTime() async throws -> UInt64 {
         guard let descriptor = try await records.read(RecordKey.descriptor) else {

@@ -21,6 +21,11 @@ package struct BucketObject: Sendable {
 
     package static let absence = BucketError(.noObject, "there is no object of this name")
 
+    /// Like ``head()``, but returns `nil` if there is no such object.
+    package func find() async throws -> NameRecord? {
+        try await bucket.records.read(key).flatMap { $0.name == name ? $0 : nil }
+    }
+
     package func head() async throws -> NameRecord {
         guard let record = try await bucket.records.read(key), record.name == name else {
             throw Self.absence

@@ -1,4 +1,4 @@
-import BucketMessages
+package import BucketMessages
 import Model
 
 /// Finds and repairs what a bucket has lost, and brings deleted objects back.
@@ -22,10 +22,15 @@ package struct BucketRepair: Sendable {
 
     private let bucket: Bucket
     private let isDryRun: Bool
+    private let saved: SavedChunks?
     private let report: Report
 
-    package init(_ bucket: Bucket, isDryRun: Bool, report: @escaping Report) {
+    /// Creates a repair; `saved` supplies the chunks that the cluster no longer has.
+    package init(
+        _ bucket: Bucket, isDryRun: Bool, saved: SavedChunks? = nil, report: @escaping Report
+    ) {
         self.bucket = bucket
+        self.saved = saved
         self.isDryRun = isDryRun
         self.report = report
     }
@@ -39,9 +44,7 @@ package struct BucketRepair: Sendable {
             let latest = Dictionary(page.map { ($0.key, $0.record) }) {
                 $0.modified > $1.modified ? $0 : $1
             }
-            try await restore(
-                latest.sorted { $0.key < $1.key }.map(\.value), areDeleted: true, removesLost: false
-            )
+            try await restore(latest.sorted { $0.key < $1.key }.map { ($0.value, nil) })
             return true
         }
     }
@@ -64,11 +67,33 @@ package struct BucketRepair: Sendable {
         var count = 0
         try await bucket.records.scan(RecordKey.objects) { page in
             count += page.count
-            try await restore(
-                lackingData(page.map(\.record)), areDeleted: false, removesLost: removesLost)
+            try await check(page.map(\.record), removesLost: removesLost)
             return true
         }
         return count
+    }
+
+    /// Like ``check(removesLost:)``, for some of the bucket's present records.
+    package func check(_ records: [NameRecord], removesLost: Bool = false) async throws {
+        guard !records.isEmpty else { return }
+        try await restore(lackingData(records).map { ($0, $0) }, removesLost: removesLost)
+    }
+
+    /// Removes the records of the uploads that began before a Unix millisecond, and counts the open ones.
+    ///
+    /// An upload from a backup or another site may lack chunks, or share them with an object. So it
+    /// must be neither completed nor aborted, and only a sweep can tell which of its chunks are unused.
+    @discardableResult
+    package func dropUploads(begunBefore time: UInt64) async throws -> Int {
+        var open = Set<NeedleKey>()
+        try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
+            for (key, record) in page where (record.upload?.time ?? .max) < time {
+                if record.kind == .openUpload { open.insert(key) }
+                if !isDryRun { try await bucket.records.swap(key, from: record, to: nil) }
+            }
+            return true
+        }
+        return open.count
     }
 
     /// Returns the volumes, which include those of every record that was read before.
@@ -96,17 +121,18 @@ package struct BucketRepair: Sendable {
         }
     }
 
-    private func restore(_ records: [NameRecord], areDeleted: Bool, removesLost: Bool) async throws
-    {
+    /// Stores each object anew, unless its name no longer has the `current` record.
+    package func restore(
+        _ records: [(record: NameRecord, current: NameRecord?)], removesLost: Bool = false
+    ) async throws {
         guard !records.isEmpty else { return }
         let volumes = try await dataVolumes()
         for batch in records.batches(of: Self.window) {
             try await withThrowingTaskGroup { group in
-                for record in batch {
+                for (record, current) in batch {
                     group.addTask {
                         let outcome = try await restore(
-                            record, replacing: areDeleted ? nil : record, volumes,
-                            removesLost: removesLost)
+                            record, replacing: current, volumes, removesLost: removesLost)
                         if let outcome { report(record.name, outcome) }
                     }
                 }
@@ -121,9 +147,11 @@ package struct BucketRepair: Sendable {
         removesLost: Bool
     ) async throws -> Outcome? {
         let key = RecordKey.object(record.name)
-        let hasData =
+        let isInCluster =
             record.extents.allSatisfy { volumes.contains($0.first.volume) }
-            ? try await canRead(record) : false
+            ? try await canRead(record, from: nil) : false
+        let source = isInCluster ? nil : saved
+        let hasData = source == nil ? isInCluster : try await canRead(record, from: source)
         guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
         guard hasData || removesLost else { return .lost }
         if isDryRun { return hasData ? .restored : .removed }
@@ -132,14 +160,16 @@ package struct BucketRepair: Sendable {
             bucket.free(record.extents.filter { volumes.contains($0.first.volume) })
             return .removed
         }
-        return try await ChunkWriter.rewrite(record, replacing: current, in: bucket.renewed())
+        return try await ChunkWriter.rewrite(
+            record, from: source, replacing: current, in: bucket.renewed())
             ? .restored : nil
     }
 
     /// Reads an object through; a server that is down is an error, and no proof of a loss.
-    private func canRead(_ record: NameRecord) async throws -> Bool {
+    private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
         do {
-            let reader = try await ObjectReader(0..<record.size, of: record, in: bucket)
+            let reader = try await ObjectReader(
+                0..<record.size, of: record, in: bucket, from: saved)
             while try await reader.next() != nil {}
             return true
         } catch let error as BucketError where error.kind == .failed {

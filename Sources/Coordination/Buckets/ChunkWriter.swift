@@ -49,9 +49,10 @@ struct ChunkWriter {
     /// Stores an object's bytes anew, even from deleted chunks, and has its record replace `current`.
     ///
     /// New ids are out of reach of the deletes that may still be under way for the old ones.
-    static func rewrite(_ old: NameRecord, replacing current: NameRecord?, in bucket: Bucket)
-        async throws -> Bool
-    {
+    static func rewrite(
+        _ old: NameRecord, from saved: SavedChunks?, replacing current: NameRecord?,
+        in bucket: Bucket
+    ) async throws -> Bool {
         var new = old
         new.tag = bucket.environment.random()
         new.extents = []
@@ -64,7 +65,8 @@ struct ChunkWriter {
             let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
             start = range.upperBound
             for var extent in try await store(
-                ObjectReader(range, of: old, in: bucket), as: .part, in: bucket, install: { $0 }
+                ObjectReader(range, of: old, in: bucket, from: saved), as: .part, in: bucket,
+                install: { $0 }
             ).extents {
                 extent.part = part
                 unused.append(extent)

@@ -1,6 +1,9 @@
 package import BucketMessages
 package import Bytes
-import Model
+package import Model
+
+/// Returns a chunk from a backup, or `nil` if that has no intact copy.
+package typealias SavedChunks = @Sendable (FileID) async -> ByteBuffer?
 
 /// Reads a range of one version of an object, chunk by chunk.
 package final class ObjectReader: ObjectSource {
@@ -8,6 +11,7 @@ package final class ObjectReader: ObjectSource {
     package let range: Range<UInt64>
     private let bucket: Bucket
     private let pieceLimit: UInt64
+    private let saved: SavedChunks?
     private var extents: ArraySlice<Extent>
     /// Where the next read begins, from the start of the first of ``extents``.
     private var offset: UInt64
@@ -15,14 +19,18 @@ package final class ObjectReader: ObjectSource {
     private var fetched = ByteBuffer()
 
     /// Fetches the first chunk, so that most failures come before the response has begun.
+    ///
+    /// With `saved`, the chunks come from there instead of the cluster.
     package init(
-        _ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket, pieceLimit: UInt64 = .max
+        _ range: Range<UInt64>, of record: NameRecord, in bucket: Bucket, pieceLimit: UInt64 = .max,
+        from saved: SavedChunks? = nil
     ) async throws {
         precondition(range.upperBound <= record.size, "the range lies within the object")
         self.record = record
         self.range = range
         self.bucket = bucket
         self.pieceLimit = pieceLimit
+        self.saved = saved
         extents = record.extents[...]
         offset = range.lowerBound
         unfetched = UInt64(range.count)
@@ -44,13 +52,21 @@ package final class ObjectReader: ObjectSource {
         let (chunk, start) = offset.quotientAndRemainder(dividingBy: extent.chunkSize)
         let count = min(
             unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset)
-        let id = extent.first
-        let bytes = try await bucket.call(
-            .readFile(
-                id.key + chunk, cookie: id.cookie, offset: UInt32(start), count: UInt32(count)),
-            data: id.volume
-        ).bytes
-        guard bytes.readableBytes == count else {
+        var id = extent.first
+        id.key += chunk
+        let bytes: ByteBuffer? =
+            if let saved {
+                await saved(id).flatMap {
+                    $0.getSlice(at: $0.readerIndex + Int(start), length: Int(count))
+                }
+            } else {
+                try await bucket.call(
+                    .readFile(
+                        id.key, cookie: id.cookie, offset: UInt32(start), count: UInt32(count)),
+                    data: id.volume
+                ).bytes
+            }
+        guard let bytes, bytes.readableBytes == count else {
             throw BucketError(.failed, "volume \(id.volume) has sent a chunk of the wrong size")
         }
         offset += count

@@ -116,6 +116,20 @@ package struct ReadOnlyVolume {
         return needle.isExpired(at: WallClock.seconds) ? nil : needle
     }
 
+    /// Reads the last version of a file, even if that has been deleted since.
+    package func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle? {
+        guard let entry = try entry(key) else { return nil }
+        return try data.read(key, entry)
+    }
+
+    /// Visits the key of every file that is not deleted.
+    package func forEachKey(_ body: (NeedleKey) throws -> Void) throws {
+        try forEachLiveEntry { key, _ in
+            try body(key)
+            return true
+        }
+    }
+
     /// Whether damage may have destroyed records that are in no index.
     package var hasUnknownLoss: Bool { state.counts.damagedBytes > 0 }
 
@@ -178,10 +192,13 @@ package struct ReadOnlyVolume {
         }
     }
 
+    private func entry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
+        if let entry = state.recent[key] { return entry }
+        return try state.generation.index.lookup(key)
+    }
+
     private func liveEntry(_ key: NeedleKey) throws(NeedleError) -> IndexEntry? {
-        var entry = state.recent[key]
-        if entry == nil { entry = try state.generation.index.lookup(key) }
-        return entry?.isDeleted == false ? entry : nil
+        try entry(key).flatMap { $0.isDeleted ? nil : $0 }
     }
 
     private func forEachLiveEntry(_ body: (NeedleKey, IndexEntry) throws -> Bool) throws {

@@ -126,6 +126,12 @@ package final class VolumeImage: Sendable {
         try file(key, try index.lookup(key))
     }
 
+    /// Reads the last version of a file, even if that has been deleted since.
+    package func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle? {
+        guard let entry = try index.lookup(key) else { return nil }
+        return try data.read(key, entry)
+    }
+
     /// Returns one page of the keys of files that are not deleted, starting at the key `first`.
     ///
     /// At most `limit` index entries are examined. `next` starts the next page, and is `nil` after

@@ -154,7 +154,8 @@ package struct ETag: Sendable, Equatable, FieldCodable, CustomStringConvertible 
 package struct UploadID: Sendable, Equatable, FieldCodable, CustomStringConvertible {
     package static let textLength = 32
 
-    private let time: UInt64
+    /// When the upload began, in Unix milliseconds.
+    package let time: UInt64
     let random: UInt64
 
     package init(time: UInt64, random: UInt64) {

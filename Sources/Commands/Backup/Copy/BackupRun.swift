@@ -33,11 +33,6 @@ package struct BackupRun {
         let lock = try directory.lock()
         defer { withExtendedLifetime(lock) {} }
         var run = try await BackupRun(source, directory, options, report)
-        if let bucket = options.scope.collection.flatMap(BucketName.init(dataCollection:)) {
-            directory.console.notice(
-                "if \(bucket) is an S3 bucket, also back up its names: -collection=\(bucket.namesCollection)"
-            )
-        }
         do {
             try await run.run()
         } catch  where LocalFault(error) != nil {
@@ -157,7 +152,7 @@ package struct BackupRun {
     }
 
     private mutating func run() async throws {
-        let volumes = planned.values.sorted { $0.name.id < $1.name.id }
+        let volumes = planned.values.sorted { $0.name.copyOrder < $1.name.copyOrder }
         // Prune before copying, so that lowering `-generations` frees space on a full disk. Errors
         // are reported later, when the volume is backed up.
         for (name, _) in volumes { try? pruner.prune(name, upTo: generation.number - 1) }
@@ -181,6 +176,12 @@ package struct BackupRun {
         var queue = volumes[...]
         var postponed: Set<VolumeID> = []
         var retries = RetryRounds(options, console: directory.console)
+        var buckets = BucketRounds(of: volumes.map(\.name), from: source, to: directory, options)
+        func conclude(_ id: VolumeID, _ result: BucketRounds.Saved) {
+            if case .failure = result { failed.append(id) }
+            if case .success(.deleted) = result { deleted.append(id) }
+            report(id, result.map(\.description))
+        }
         while true {
             if queue.isEmpty {
                 queue = try await retries.next().compactMap { planned[$0] }[...]
@@ -207,11 +208,14 @@ package struct BackupRun {
                 queue.insert(contentsOf: ahead + [(name: name, size: size)], at: queue.startIndex)
                 continue
             }
-            if case .failure = result { failed.append(name.id) }
-            if case .success(.deleted) = result { deleted.append(name.id) }
-            report(name.id, result.map(\.description))
+            if !buckets.keep(result, of: name) { conclude(name.id, result) }
             done += size
             meter.update(done: done, total: total)
+        }
+        for (name, result) in try await saveAgain(&buckets, with: saver) {
+            planned[name.id] = (name, 0)
+            generation.ids.include(IssuedIDs(maxVolumeId: name.id))
+            conclude(name.id, result)
         }
         for id in deleted { planned[id] = nil }
         generation.volumes = planned.values.map(\.name.description).sorted()
@@ -225,6 +229,23 @@ package struct BackupRun {
             for (name, _) in volumes { try prune(name) }
         }
         try pruner.finish(generation, volumes: deleted, scope: options.scope)
+    }
+
+    private mutating func saveAgain(_ buckets: inout BucketRounds, with saver: VolumeSaver)
+        async throws -> [(name: VolumeName, result: BucketRounds.Saved)]
+    {
+        var saver = saver
+        saver.options.isFull = false
+        // A bucket that is deleted during the run must not leave names without data, or the reverse.
+        saver.keepsDeleted = false
+        return try await buckets.run { name in
+            do {
+                return try await backUp(name, with: &saver)
+            } catch {
+                saver.failures = [:]
+                throw error
+            }
+        }
     }
 
     /// Runs `body`, and again after each old copy that is removed because the disk is full.

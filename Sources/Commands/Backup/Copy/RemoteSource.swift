@@ -43,7 +43,12 @@ package struct RemoteSource: BackupSource {
         let found = try await cluster.inventory(
             collection: scope.collection, scope.ids, isExhaustive: true,
             access: access)
-        let sizes = found.volumes.map { ($0.name, $0.info.size) }
+        var sizes = found.volumes.map { ($0.name, $0.info.size) }
+        if let names = scope.namesCollection {
+            sizes += try await cluster.inventory(
+                collection: names, scope.ids, isExhaustive: true, access: access
+            ).volumes.map { ($0.name, $0.info.size) }
+        }
         return SourceVolumes(
             sizes: Dictionary(sizes) { first, _ in first },
             unconverted: found.unconverted.map(\.name),

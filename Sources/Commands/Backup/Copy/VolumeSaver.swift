@@ -18,6 +18,14 @@ struct VolumeSaver {
         /// An interrupted run has saved the volume, which the cluster has deleted since.
         case savedBeforeDeletion
 
+        /// Returns the sum of this save and an earlier one of the same run.
+        func following(_ earlier: Outcome?) -> Outcome {
+            guard case .whole(let kind, let copied) = self,
+                case .whole(let firstKind, let firstCopied) = earlier
+            else { return self }
+            return .whole(kind: firstCopied > 0 ? firstKind : kind, copied: firstCopied + copied)
+        }
+
         var description: String {
             switch self {
             case .whole(let kind, let copied): "\(kind), \(Quantity.size(copied)) copied"
@@ -40,11 +48,13 @@ struct VolumeSaver {
 
     let source: any BackupSource
     let directory: BackupDirectory
-    let options: BackupOptions
+    var options: BackupOptions
     let generation: Int
     let commands: SuggestedCommands
     let meter: any ProgressMeter
     var failures: [PeerAddress: Int] = [:]
+    /// Whether a volume keeps what this generation has saved of it, if it has been deleted since.
+    var keepsDeleted = true
 
     /// Backs up one volume, and throws if nothing was committed.
     mutating func save(_ id: VolumeID) async throws -> Outcome {
@@ -194,7 +204,7 @@ struct VolumeSaver {
         }
         // An interrupted run of this generation may have saved the volume's only backup. Keep that
         // backup, and let the next generation record the deletion.
-        if last.generation == generation, let content = last.content {
+        if keepsDeleted, last.generation == generation, let content = last.content {
             return content.loss.map(Outcome.partial) ?? .savedBeforeDeletion
         }
         try history.commit(nil, of: last.info, generation: generation)

@@ -15,7 +15,7 @@ package struct ExportContent {
     /// Passes exactly `length` bytes to the consumer, in pieces; may be called repeatedly.
     let produce: (Consumer) throws -> Void
 
-    private init(length: UInt64, produce: @escaping (Consumer) throws -> Void) {
+    init(length: UInt64, produce: @escaping (Consumer) throws -> Void) {
         self.length = length
         self.produce = produce
     }

@@ -31,10 +31,7 @@ package struct Exporter {
     private let output: Output
     private let console: any Console
     private var taken = 0
-    private var saved = 0
-    private var present = 0
-    private var renamed = 0
-    private var simplified = 0
+    private var writer: ExportWriter?
     private var failedFiles = 0
     private var failedVolumes = 0
     private var damages = 0
@@ -45,6 +42,7 @@ package struct Exporter {
         self.filter = filter
         self.output = output
         self.console = console
+        if case .files(let target, _, _) = output { writer = ExportWriter(target) }
     }
 
     /// Exports all volumes, and then throws if anything is missing from the output.
@@ -70,21 +68,10 @@ package struct Exporter {
         ].filter { $0.0 > 0 }.map { "\($0.1): \($0.0)" }
         if !problems.isEmpty { problems.append("see above") }
         if let gap = source.gap { problems.append(gap) }
-        switch output {
-        case .listing(let listing): try listing.finish()
-        case .files(let target, _, _):
-            let lacksVolumes = failedVolumes > 0 || source.gap != nil
-            let remark = try target.finish(
-                saved == 0 && !problems.isEmpty
-                    ? .nothing : lacksVolumes ? .someVolumes : .allVolumes)
-            let notes = [
-                (present, "were there already"),
-                (renamed, "names were taken, and got ~ and the file id"),
-                (simplified, "names were refused by the file system, and were simplified"),
-            ].filter { $0.0 > 0 }.map { "; \($0.0) \($0.1)" }
-            console.notice("exported \(saved) files\(notes.joined())")
-            if let remark { console.notice(remark) }
-        }
+        if case .listing(let listing) = output { try listing.finish() }
+        try writer?.finish(
+            hasProblems: !problems.isEmpty, lacksVolumes: failedVolumes > 0 || source.gap != nil,
+            console: console)
         guard problems.isEmpty else { throw ClientFailure(problems.joined(separator: "; ")) }
     }
 
@@ -156,10 +143,12 @@ package struct Exporter {
         switch output {
         case .listing(let listing):
             listing.add(needle, id: id, at: range, isDeleted: isDeleted, isTombstone: isTombstone)
-        case .files(let target, let format, let decompresses):
+        case .files(_, let format, let decompresses):
             do {
                 let file = try prepare(needle, id, format, decompresses: decompresses)
-                try save(file, id, modified: needle.lastModified, in: target)
+                try writer?.save(
+                    file.content, as: file.name, suffix: file.suffix, id: id,
+                    modified: needle.lastModified)
             } catch let error where !(error is ClientFailure) {
                 fail(id, "\(error)")
             }
@@ -199,24 +188,6 @@ package struct Exporter {
         }
         let isMarked = suffix.isEmpty && ExportPath.fileExtension(of: name) == Array(".gz".utf8)
         return (.stored(needle.body), name, isMarked ? "" : suffix + ".gz")
-    }
-
-    private mutating func save(
-        _ file: File, _ id: FileID, modified: UInt64?, in target: any ExportTarget
-    ) throws {
-        for (form, name) in [file.name, ExportPath.portable(file.name), []].enumerated() {
-            let paths = ExportPath.candidates(for: name, suffix: file.suffix, id: id)
-            for (number, path) in paths.enumerated() {
-                let attempt = try target.add(file.content, at: path, modified: modified)
-                if attempt == .taken { continue }
-                if attempt == .refused { break }
-                saved += 1
-                if attempt == .present { present += 1 }
-                if form > 0 { simplified += 1 } else if number > 0 { renamed += 1 }
-                return
-            }
-        }
-        fail(id, "all names for it are taken, or refused by the file system")
     }
 
     private mutating func fail(_ id: FileID, _ reason: String) {

@@ -44,7 +44,7 @@ struct FileRestorer: Sendable {
         func takeUndeleted() async throws -> [FileID] {
             guard !missing.isEmpty else { return [] }
             defer { missing = [] }
-            let deleted = try await indexedKeys { _, isDeleted in isDeleted }
+            let deleted = try await deletedKeys()
             for id in missing where deleted.contains(id.key) { differences.add(id, .deleted) }
             return missing.filter { !deleted.contains($0.key) }
         }
@@ -62,6 +62,11 @@ struct FileRestorer: Sendable {
             for id in try await unrestorableFiles() { differences.add(id, .unrestorable) }
         }
         return differences
+    }
+
+    /// Returns the keys whose deletion any replica still records.
+    func deletedKeys() async throws -> Set<NeedleKey> {
+        try await indexedKeys { _, isDeleted in isDeleted }
     }
 
     /// Returns the keys whose last entry in the index of any replica is wanted.

@@ -43,6 +43,14 @@ package struct RestoreOptions: Sendable {
         return replacesDamaged ? [.changed, .deleted, .missing, .older] : []
     }
 
+    /// The options for the files of a bucket's volume, whose other differences are repaired as objects.
+    var forBucketFiles: RestoreOptions {
+        var options = RestoreOptions()
+        options.replacesDamaged = replacesDamaged || overwrites
+        options.isDryRun = isDryRun
+        return options
+    }
+
     /// The flags that repeat the overrides in a suggested command.
     var overrideFlags: [String] {
         [

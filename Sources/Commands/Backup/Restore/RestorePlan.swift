@@ -30,7 +30,11 @@ struct RestorePlan {
             run.reader.directory.console.notice("cannot tell whether the volumes fit: \(error)")
         }
         totalBytes = absent.values.reduce(0) { $0 &+ $1.bytes }
+        // Without its names, a bucket's data would be an ordinary collection.
+        self.backups.sort { $0.name.copyOrder.0 < $1.name.copyOrder.0 }
     }
+
+    func creates(_ id: VolumeID) -> Bool { absent[id] != nil }
 
     private func isToBeCreated(_ backup: VolumeBackup) async -> Bool {
         do {

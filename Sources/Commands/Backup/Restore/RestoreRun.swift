@@ -16,14 +16,21 @@ package struct RestoreRun {
     private static let reportedOutcomes: [FileRestorer.Outcome] = [
         .unreadable, .unrestorable, .missing, .older, .changed, .deleted, .keyInUse, .damaged,
     ]
+    /// The outcomes that are normal for the files of a bucket, which is judged by its objects.
+    private static let objectOutcomes: [FileRestorer.Outcome] = [
+        .missing, .older, .changed, .deleted,
+    ]
 
     let target: any RestoreTarget
+    let buckets: any BucketAccess
     let reader: GenerationReader
     let options: RestoreOptions
 
     package init(
-        from reader: GenerationReader, to target: any RestoreTarget, _ options: RestoreOptions
+        from reader: GenerationReader, to target: any RestoreTarget, buckets: any BucketAccess,
+        _ options: RestoreOptions
     ) {
+        self.buckets = buckets
         self.reader = reader
         self.target = target
         self.options = options
@@ -46,7 +53,8 @@ package struct RestoreRun {
             generation: reader.number, scope: scope, in: reader.directory)
         let backups = try reader.backups(of: expected, report)
         if !backups.isEmpty { try await reserveIDs() }
-        var plan = await RestorePlan(backups, for: self)
+        var buckets = await RestoredBuckets(in: backups, for: self)
+        var plan = await RestorePlan(backups.filter(buckets.takesVolume), for: self)
         try plan.check(missingRules: missingRules)
         var pacer = ArrivalPacer(
             target, copier: .random(in: .min ... .max),
@@ -58,13 +66,30 @@ package struct RestoreRun {
         for backup in plan.backups {
             do {
                 let remaining = plan.begin(backup.volume)
-                let text = try await restore(reader.open(backup), &pacer, remainingBytes: remaining)
+                let volume = try reader.open(backup)
+                buckets.note(volume, isCreated: plan.creates(backup.volume))
+                let text = try await restore(volume, &pacer, remainingBytes: remaining)
                 report(backup.volume, .success(text))
             } catch {
                 report(backup.volume, .failure(ClientFailure(thrown: error)))
             }
         }
+        await buckets.finish(report)
         try reader.checkCoverage(of: expected)
+    }
+
+    /// Restores some objects of a bucket, which is created if the cluster lacks it.
+    package func restore(_ objects: ObjectSelection, report: VolumeReport) async throws {
+        let scope = VolumeScope(collection: objects.bucket.namesCollection)
+        let expected = try ExpectedVolumes(
+            generation: reader.number, scope: scope, in: reader.directory)
+        guard let names = try reader.backups(of: expected, report).last else { return }
+        // A new cluster must not give the objects the ids of volumes that are restored later.
+        try await reserveIDs()
+        let restorer = ObjectRestorer(of: objects.bucket, for: self)
+        report(
+            names.volume,
+            await restorer.result { try await restorer.restore(objects, from: reader.open(names)) })
     }
 
     /// Restores individual files by id, including the chunks of chunked files.
@@ -157,7 +182,9 @@ package struct RestoreRun {
     {
         var row = try await target.requireVolume(volume.backup.volume)
         // A volume that was just created takes clients' changes at once, which must not be undone.
-        var found = try await restorer(of: volume, row, isNew ? RestoreOptions() : options)
+        let isInBucket = volume.bucket != nil
+        let wanted = isNew ? RestoreOptions() : isInBucket ? options.forBucketFiles : options
+        var found = try await restorer(of: volume, row, wanted)
             .restoreAll()
         if !isNew, row.awaitsReplicas, found.lackedNothing {
             if options.isDryRun { return "would get its missing replicas" }
@@ -173,7 +200,9 @@ package struct RestoreRun {
         let accepted = isNew ? [.changed, .older, .deleted] : options.acceptedOutcomes
         var problems: [String] = []
         for outcome in RestoreRun.reportedOutcomes {
-            guard let summary = found.summary(of: outcome) else { continue }
+            guard let summary = found.summary(of: outcome),
+                !isInBucket || !RestoreRun.objectOutcomes.contains(outcome)
+            else { continue }
             if accepted.contains(outcome) {
                 text += ", \(summary)"
             } else {

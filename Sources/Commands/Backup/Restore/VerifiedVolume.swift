@@ -16,6 +16,14 @@ struct VerifiedVolume: Sendable {
     /// A description of missing or damaged data, or `nil` if the volume is intact.
     let problem: String?
 
+    /// The bucket that the volume belongs to; an ordinary collection of such a name has no marker.
+    var bucket: BucketName? {
+        guard let bucket = BucketName(collection: backup.collection),
+            (try? image.file(BucketName.markerKey)) != nil
+        else { return nil }
+        return bucket
+    }
+
     /// Returns whether damage may have destroyed a later overwrite or delete of `file`.
     func mayBeOutdated(_ file: VolumeImage.File) -> Bool {
         let precedesGap = image.doubtfulEnd > file.range.lowerBound

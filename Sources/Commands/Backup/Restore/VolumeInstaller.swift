@@ -56,9 +56,7 @@ struct VolumeInstaller {
         info.replication = options.replication ?? info.replication
         info.diskType = options.diskType ?? info.diskType
         info.ttl = try options.ttl ?? volume.ownTTL()
-        if !info.ttl.isNone, let bucket = BucketName(collection: info.collection),
-            try volume.image.file(BucketName.markerKey) != nil
-        {
+        if !info.ttl.isNone, let bucket = volume.bucket {
             throw ClientFailure(
                 "not restored: it belongs to the S3 bucket \(bucket), which cannot expire; leave out -ttl"
             )

@@ -9,14 +9,19 @@ import StorageCommands
 struct ScopeFlags: Sendable {
     private var numbers: VolumeArguments
     private let collection: String?
+    let bucket: ObjectFlags
     /// An argument that names no volume, and so was probably meant as the directory.
     private let stray: String?
 
     /// Consumes the arguments, so other flags must be read first.
     ///
-    /// With `leavesFileIDs`, arguments that look like file ids are left for the caller to read.
+    /// With `leavesFileIDs`, arguments that look like file ids are left for the caller to read, and
+    /// objects can be selected too.
     init(_ flags: FlagReader, leavesFileIDs: Bool = false) {
         collection = flags.optional("collection", VolumeArguments.collectionHelp)
+        bucket = ObjectFlags(
+            flags, help: "Only the names and data of this S3 bucket.", selectsObjects: leavesFileIDs
+        )
         // As in SeaweedFS, `-volumeId=-1` selects every volume.
         numbers = VolumeArguments(flag: flags, all: "-1")
         var stray: String?
@@ -37,7 +42,13 @@ struct ScopeFlags: Sendable {
                 "Unexpected argument '\(stray)'. If it is the backup directory, write "
                     + "-dir=\(stray.shellWord)")
         }
-        return VolumeScope(ids: try numbers.ids(), givenCollection: collection)
+        guard let bucket = try bucket.bucket() else {
+            return VolumeScope(ids: try numbers.ids(), givenCollection: collection)
+        }
+        guard try numbers.ids().isEmpty, collection == nil else {
+            throw UsageError("give -bucket, or -volumeId and -collection, not both")
+        }
+        return VolumeScope(collection: bucket.dataCollection)
     }
 }
 

@@ -5,6 +5,7 @@ import CommandSupport
 import Flags
 import Model
 import ReplicaControl
+import StorageCommands
 
 /// `weed restore`: lists or verifies backups, or restores them into a cluster.
 struct RestoreCommand: Previewable {
@@ -15,6 +16,7 @@ struct RestoreCommand: Previewable {
             weed restore -dir=/backup
             weed restore -dir=/backup -damaged 3 5-7
             weed restore -dir=/backup -generation=12 3,01637037d6
+            weed restore -dir=/backup -bucket=photos -prefix=2026/
 
             Volumes that the cluster lacks are created with their ids and replication. One that \
             it has is only compared, unless -damaged, -lost, -missing or -overwrite is given. Only \
@@ -81,10 +83,17 @@ struct RestoreCommand: Previewable {
             replacesDamaged || addsLost || addsMissing || overwrites || replacesLost || isPartial
             || options.replication != nil
             || options.ttl != nil || disk != nil
-        guard !(isListing || isVerifying) || (!changes && files.isEmpty) else {
+        let namesObjects = try self.scope.bucket.objects() != nil
+        guard !(isListing || isVerifying) || (!changes && files.isEmpty && !namesObjects) else {
             throw UsageError(
                 "-list and -verify restore nothing: they take only -generation, -volumeId and "
                     + "-collection")
+        }
+        let createsVolumes = options.replication != nil || options.ttl != nil || disk != nil
+        guard !namesObjects || !(addsLost || replacesLost || isPartial || createsVolumes) else {
+            throw UsageError(
+                "-prefix and -object restore no volumes: they take only -generation, -damaged and -overwrite"
+            )
         }
         guard files.isEmpty || !addsLost else {
             throw UsageError("-lost takes volumes: a file that you name is put back without it")
@@ -96,7 +105,8 @@ struct RestoreCommand: Previewable {
 
     private func options() throws(UsageError) -> RestoreOptions {
         var options = RestoreOptions()
-        options.addsMissing = addsMissing || overwrites || (!files.isEmpty && !replacesDamaged)
+        let namesFiles = try scope.bucket.objects() != nil || !files.isEmpty
+        options.addsMissing = addsMissing || overwrites || (namesFiles && !replacesDamaged)
         options.addsLost = addsLost
         options.isPartial = isPartial
         options.replacesDamaged = replacesDamaged
@@ -144,8 +154,10 @@ struct RestoreCommand: Previewable {
 
     private func restore(_ options: RestoreOptions, report: @escaping VolumeReport) throws {
         InterruptCleanup.install()
+        let objects = try scope.bucket.objects()
         let scope = try scope.scope()
         let files = try fileIDs()
+        let buckets = try BucketSession(admin)
         let backup = BackupDirectory(directory, console: .terminal)
         let reader = try GenerationReader(backup, generation)
         SettingFlags.warnOfVariables(for: ["replication", "ttl", "disk"])
@@ -155,7 +167,8 @@ struct RestoreCommand: Previewable {
                     from: reader,
                     to: try await RemoteTarget(
                         cluster, verifiesTiered: options.replacesDamaged || options.overwrites),
-                    options)
+                    buckets: buckets, options)
+                if let objects { return try await run.restore(objects, report: report) }
                 guard files.isEmpty else { return try await run.restore(files, report: report) }
                 let rules = await RestoreCommand.missingRules(SavedRules(in: backup), cluster)
                 try await run.restore(scope, missingRules: rules, report: report)

@@ -1,10 +1,11 @@
-import ClusterClient
-import Locks
-import Platform
+import Backup
 import Buckets
+import ClusterClient
 import CommandSupport
 import Flags
+import Locks
 import Model
+import Platform
 import ReplicaControl
 
 /// `weed bucket check` and `weed bucket undelete`, which print the names that they restore or find lost.
@@ -80,15 +81,11 @@ struct BucketRepairCommand: Previewable, Sendable {
         }
     }
 
-    private static func subject(_ name: [UInt8]?) -> String {
-        name.map { String(decoding: $0, as: UTF8.self).debugDescription } ?? "a damaged name"
-    }
-
     func preview(_ preview: Preview) throws {
         let hasDamage = Mutex(false)
         _ = try perform(isDryRun: true) { name, outcome in
             if name == nil { hasDamage.withLock { $0 = true } }
-            preview.add(Self.subject(name)) {
+            preview.add(ObjectSelection.quoted(name)) {
                 guard outcome != .lost else { throw CommandFailure("is lost") }
                 return "would be \(outcome)"
             }
@@ -113,7 +110,9 @@ struct BucketRepairCommand: Previewable, Sendable {
             let separator = counts.withLock { $0.isEmpty } ? "" : ","
             counts.withLock { $0[outcome, default: 0] += 1 }
             Terminal.out(
-                isJSON ? separator + json.text : Terminal.line("\(Self.subject(name)): \(outcome)"))
+                isJSON
+                    ? separator + json.text
+                    : Terminal.line("\(ObjectSelection.quoted(name)): \(outcome)"))
         }
         let found = counts.withLock { $0 }
         Terminal.error(

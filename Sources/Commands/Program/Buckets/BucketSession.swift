@@ -1,4 +1,5 @@
 import Access
+import Backup
 import Buckets
 import ClusterClient
 import CommandSupport
@@ -9,7 +10,7 @@ import Security
 import Sockets
 
 /// Runs the work of a `weed bucket` command, which reaches the cluster as a gateway does.
-struct BucketSession: Sendable {
+struct BucketSession: BucketAccess {
     static let group = Command(
         "bucket", "Maintain S3 buckets.",
         commands: [
@@ -21,26 +22,40 @@ struct BucketSession: Sendable {
     private let cache: BucketCache
 
     init(_ admin: AdminFlags, _ settings: BucketSettings = BucketSettings()) throws {
+        try self.init(admin.masters, settings)
+    }
+
+    init(_ masters: MasterList, _ settings: BucketSettings = BucketSettings()) throws {
         let access = AccessControl(try AccessSettings.tokenPolicy(SecurityFile.monitor().current))
-        link = ClusterLink(masters: admin.masters, loops: .shared, access: access).on(
+        link = ClusterLink(masters: masters, loops: .shared, access: access).on(
             Loops.shared.next())
         cache = BucketCache(settings)
     }
 
+    private func perform<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value)
+        async throws(CommandFailure) -> Value
+    {
+        let task = link.loop.spawn { () -> Result<Value, CommandFailure> in
+            do {
+                let value = try await body()
+                await cache.awaitCleanups(in: link)
+                return .success(value)
+            } catch {
+                return .failure(CommandFailure("\(error)"))
+            }
+        }
+        return try await task.value.get()
+    }
+
+    func perform<Value: Sendable>(
+        in name: BucketName, _ body: @escaping @Sendable (Bucket) async throws -> Value
+    ) async throws -> Value {
+        try await perform { try await body(Bucket(name, link, cache)) }
+    }
+
     func run<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value
     {
-        try Work.run { () async throws(CommandFailure) in
-            let task = link.loop.spawn { () -> Result<Value, CommandFailure> in
-                do {
-                    let value = try await body()
-                    await cache.awaitCleanups(in: link)
-                    return .success(value)
-                } catch {
-                    return .failure(CommandFailure("\(error)"))
-                }
-            }
-            return try await task.value.get()
-        }
+        try Work.run { () async throws(CommandFailure) in try await perform(body) }
     }
 
     func run<Value: Sendable>(

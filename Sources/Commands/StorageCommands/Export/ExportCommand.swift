@@ -9,18 +9,21 @@ import Platform
 
 /// `weed export`: the files of volumes as a list, a tar archive or a directory.
 struct ExportCommand: Previewable {
-    static let command = Command(
-        "export", "List the files of volumes, or save them to a tar archive or a directory.",
-        details: """
-            weed export -dir=./data -volumeId=3
-            weed export -dir=./data -volumeId=3 -o=files.tar
-            weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
+    static func command(buckets: @escaping StorageCommandSet.BucketOpener) -> Command {
+        Command(
+            "export", "List the files of volumes, or save them to a tar archive or a directory.",
+            details: """
+                weed export -dir=./data -volumeId=3
+                weed export -dir=./data -volumeId=3 -o=files.tar
+                weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
+                weed export -dir=./data -bucket=photos -o=photos/
 
-            The server may be running. Chunked files are reassembled; their chunks are files too, \
-            and are saved as well without -skipChunks. No stored name leads outside the target. \
-            From a damaged volume every intact file is saved, the others are \
-            listed on standard error, and the exit code is 1.
-            """, DryRun.option(ExportCommand.init))
+                The server may be running. Chunked files are reassembled; their chunks are files too, \
+                and are saved as well without -skipChunks. No stored name leads outside the target. \
+                From a damaged volume every intact file is saved, the others are \
+                listed on standard error, and the exit code is 1.
+                """, DryRun.option { ExportCommand($0, buckets: buckets) })
+    }
 
     /// How to export files that are stored compressed.
     enum Gzip: String, CaseIterable, FlagValue {
@@ -33,6 +36,8 @@ struct ExportCommand: Previewable {
     }
 
     private(set) var selection: VolumeSelection
+    let objects: ObjectFlags
+    let buckets: StorageCommandSet.BucketOpener
     let masters: MasterList?
     let node: PeerAddress?
     let output: String
@@ -42,8 +47,11 @@ struct ExportCommand: Previewable {
     let limit: Int
     let includesDeleted, skipsChunks: Bool
 
-    init(_ flags: FlagReader) {
+    init(_ flags: FlagReader, buckets: @escaping StorageCommandSet.BucketOpener) {
+        self.buckets = buckets
         selection = VolumeSelection(flags)
+        objects = ObjectFlags(
+            flags, help: "Export the objects of this S3 bucket, under their names.")
         masters = flags.local {
             $0.optional(
                 "master", as: MasterList.self,
@@ -112,6 +120,14 @@ struct ExportCommand: Previewable {
         }
         if case .tar = target, output != "-" { try OutputPath.check(output, flag: "o") }
         try selection.check(needsTarget: masters == nil)
+        guard try selectedObjects() != nil else { return }
+        guard selection.ids.isEmpty, selection.givenCollection == nil, node == nil, gzip == nil,
+            nameFormat == NameFormat.standard, !includesDeleted, !skipsChunks
+        else {
+            throw UsageError(
+                "-bucket takes only -dir, -dir.idx, -master, -prefix, -object, -newer, -limit and -o"
+            )
+        }
     }
 
     var changesData: Bool { if case .listing = target { false } else { true } }
@@ -120,6 +136,12 @@ struct ExportCommand: Previewable {
 
     func preview(_ preview: Preview) throws {
         if case .directory = target { try OutputPath.checkWritable(directory: output) }
+        if let objects = try selectedObjects() {
+            _ = try open(objects)
+            return preview.add("bucket \(objects.bucket)") {
+                "its objects would be exported to \(output == "-" ? "standard output" : output)"
+            }
+        }
         let source = try openSource()
         for name in source.volumes {
             preview.add(volume: name.id) {
@@ -136,11 +158,19 @@ struct ExportCommand: Previewable {
 
     func run() throws {
         InterruptCleanup.install()
-        let source = try openSource()
         var filter = Exporter.Filter()
         filter.skipsChunks = skipsChunks
         filter.newer = ExportTime.parse(newer) ?? 0
         filter.limit = limit
+        if let objects = try selectedObjects() { return try export(objects, filter) }
+        let source = try openSource()
+        if let bucket = source.volumes.lazy.compactMap({
+            BucketName(namesCollection: $0.collection)
+        }).first {
+            Terminal.error(
+                "weed: this takes the pieces of buckets as they are stored; -bucket=\(bucket) exports objects under their names"
+            )
+        }
         let format = try NameFormat(nameFormat)
         let result: Exporter.Output
         switch target {
@@ -158,6 +188,26 @@ struct ExportCommand: Previewable {
         }
         var exporter = Exporter(source, filter: filter, output: result, console: .terminal)
         try exporter.run()
+    }
+
+    private func selectedObjects() throws(UsageError) -> ObjectSelection? {
+        if let some = try objects.objects() { return some }
+        return try objects.bucket().map { ObjectSelection($0) }
+    }
+
+    private func open(_ objects: ObjectSelection) throws -> any ObjectSupply {
+        if let masters { return try ClusterObjects(objects, buckets(masters)) }
+        return try DirectoryObjects(
+            objects, in: DirectorySource(selection.dataFiles(), locate: locate))
+    }
+
+    private func export(_ objects: ObjectSelection, _ filter: Exporter.Filter) throws {
+        var exporter = BucketExporter(try open(objects), filter: filter, console: .terminal)
+        switch target {
+        case .listing(let format): try ObjectListing.print(&exporter, as: format)
+        case .tar: try exporter.save(to: TarTarget(output))
+        case .directory: try exporter.save(to: DirectoryTarget(output))
+        }
     }
 
     private func openSource() throws -> any ExportSource {

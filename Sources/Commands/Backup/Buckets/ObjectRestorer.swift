@@ -1,0 +1,204 @@
+import BucketMessages
+import Buckets
+import Bytes
+import ClusterClient
+import Locks
+import Model
+import Needles
+import ReplicaControl
+
+/// Compares the objects of one bucket with its backup, and stores them anew as the options allow.
+final class ObjectRestorer: Sendable {
+    private struct Findings {
+        var notes: [String] = []
+        var problems: [String] = []
+        var restored = 0
+        var lost = 0
+    }
+
+    /// The backup's chunks, which are read in turn, because a volume is opened only once.
+    private actor Chunks {
+        private let data: SavedData
+
+        init(_ reader: GenerationReader) {
+            data = SavedData { try reader.open(reader.backup(of: $0)).image }
+        }
+
+        func read(_ id: FileID) -> ByteBuffer? { try? data.chunk(id) }
+    }
+
+    /// The number of objects that are looked up at a time.
+    private static let window = 64
+
+    private let bucket: BucketName
+    private let run: RestoreRun
+    private let chunks: Chunks
+    private let findings = Mutex(Findings())
+
+    init(of bucket: BucketName, for run: RestoreRun) {
+        self.bucket = bucket
+        self.run = run
+        chunks = Chunks(run.reader)
+    }
+
+    private var options: RestoreOptions { run.options }
+    private var console: any Console { run.reader.directory.console }
+
+    func note(_ text: String) { findings.withLock { $0.notes.append(text) } }
+    private func fail(_ text: String) { findings.withLock { $0.problems.append(text) } }
+
+    /// Runs the work, and describes everything that it has found.
+    func result(of work: () async throws -> Void) async -> Result<String, ClientFailure> {
+        do { try await work() } catch { fail("\(error)") }
+        var found = findings.withLock { $0 }
+        found.notes.append("\(found.restored) \(options.isDryRun ? "would be " : "")restored")
+        if found.lost > 0 {
+            found.problems.append(
+                "neither the cluster nor this generation has the data of \(Quantity.count(found.lost, "object")): "
+                    + "bring back missing servers if you can; then \(run.commands.weed("bucket check -repair \(bucket)")) "
+                    + "deletes the names that still have no data")
+        }
+        let text = (["bucket \(bucket): " + found.notes.joined(separator: ", ")] + found.problems)
+            .joined(separator: "; ")
+        return found.problems.isEmpty ? .success(text) : .failure(ClientFailure(text))
+    }
+
+    private func repair(_ bucket: Bucket) -> BucketRepair {
+        // A detached task keeps the reading of a whole volume off the event loop.
+        let saved: SavedChunks = { [chunks] id in
+            await Task.detached { await chunks.read(id) }.value
+        }
+        return BucketRepair(bucket, isDryRun: options.isDryRun, saved: saved) {
+            [self] name, outcome in
+            guard outcome == .lost else { return findings.withLock { $0.restored += 1 } }
+            findings.withLock { $0.lost += 1 }
+            console.notice("bucket \(self.bucket): \(ObjectSelection.quoted(name)) is lost")
+        }
+    }
+
+    /// Gives the bucket's present names their data, which undoes nothing that a client has done.
+    func check(droppingUploadsBefore time: UInt64?) async throws {
+        try await run.buckets.perform(in: bucket) { [self] bucket in
+            let repair = repair(bucket)
+            if let count = try await repair.check(removesLost: false) {
+                note("\(Quantity.count(count, "object")) checked")
+            }
+            guard let time, case let count = try await repair.dropUploads(begunBefore: time),
+                count > 0
+            else { return }
+            note("\(Quantity.count(count, "unfinished upload")) dropped")
+        }
+    }
+
+    /// Compares all saved objects, as a restore of volumes does with files.
+    func compareAll(with names: VerifiedVolume, isReplaced: Bool) async throws {
+        var deleted = Set<NeedleKey>()
+        if options.addsLost, !isReplaced {
+            let row = try await run.target.requireVolume(names.backup.volume)
+            deleted = try await run.restorer(of: names, row, options).deletedKeys()
+        }
+        let all = ObjectSelection(bucket)
+        let left = try await compare(all, with: names, checksData: false) { [options, deleted] in
+            options.addsMissing || (options.addsLost && !deleted.contains($0))
+        }
+        let record = options.acceptedOutcomes.isEmpty ? fail : note
+        if left.changed > 0 { record("\(left.changed) changed since the backup and left so") }
+        guard left.absent > 0 else { return }
+        guard !options.addsLost else { return note("\(left.absent) deleted since and left so") }
+        fail(
+            "\(left.absent) absent: \(run.commands.restore(all.flags, from: names.backup.generation)) "
+                + "puts them back, even those that a client has deleted on purpose")
+    }
+
+    /// Restores the selected objects, as a restore of named files does.
+    func restore(_ objects: ObjectSelection, from names: VerifiedVolume) async throws {
+        let left = try await compare(objects, with: names, checksData: true) { [options] _ in
+            options.addsMissing
+        }
+        if let problem = names.problem { fail(problem) }
+        guard left.changed > 0, options.addsMissing, !options.overwrites else { return }
+        fail(
+            "\(left.changed) changed since the backup: "
+                + run.commands.restore(objects.flags, from: names.backup.generation, ["-overwrite"])
+                + " discards their present versions")
+    }
+
+    /// Writes what the options ask for, and counts the objects that are left different.
+    private func compare(
+        _ objects: ObjectSelection, with volume: VerifiedVolume, checksData: Bool,
+        adds: @escaping @Sendable (NeedleKey) -> Bool
+    ) async throws -> (absent: Int, changed: Int) {
+        let names = SavedNames(volume.image)
+        let keys = try names.objects { objects.contains($0.name) }.keys
+        guard !keys.isEmpty || !checksData else {
+            throw ClientFailure(
+                "generation \(volume.backup.generation) has no such object; choose another with -generation"
+            )
+        }
+        note("\(keys.count) in the backup")
+        if checksData, try await !ensureBucket() {
+            findings.withLock { $0.restored += keys.count }
+            return (0, 0)
+        }
+        // Damage to the backup may have destroyed a later version.
+        let overwrites = options.overwrites && volume.problem == nil
+        let meter = console.meter(
+            "bucket \(bucket)", total: UInt64(keys.count), unit: .items("objects"))
+        defer { meter.finish() }
+        var left = (absent: 0, changed: 0)
+        for batch in keys.batches(of: Self.window) {
+            let records = try batch.map(names.record)
+            let present = try await run.buckets.perform(in: bucket) {
+                try await Self.look(for: records, in: $0)
+            }
+            var wanted: [(record: NameRecord, current: NameRecord?)] = []
+            var same: [NameRecord] = []
+            for (key, record) in zip(batch, records) {
+                switch present[record.name] {
+                case nil where adds(key): wanted.append((record, nil))
+                case nil: left.absent += 1
+                case let current?
+                where current.etag == record.etag && current.headers == record.headers:
+                    if checksData { same.append(current) }
+                case let current? where overwrites: wanted.append((record, current))
+                default: left.changed += 1
+                }
+            }
+            try await run.buckets.perform(in: bucket) { [self, wanted, same] in
+                try await repair($0).restore(wanted)
+                try await repair($0).check(same)
+            }
+            meter.advance(UInt64(batch.count))
+        }
+        if options.overwrites, left.changed > 0 {
+            fail("none was overwritten, because the backup's names are damaged")
+        }
+        return left
+    }
+
+    /// Creates the bucket if the cluster lacks it, and returns `false` if a dry run has not.
+    private func ensureBucket() async throws -> Bool {
+        try await run.buckets.perform(in: bucket) { [self] in
+            let life = BucketLife($0)
+            guard try await life.needsCreation() else { return true }
+            guard options.addsMissing else { throw ClientFailure("the cluster has no such bucket") }
+            if options.isDryRun { return false }
+            try await life.create()
+            note("created without its settings")
+            return true
+        }
+    }
+
+    private static func look(for records: [NameRecord], in bucket: Bucket) async throws
+        -> [[UInt8]: NameRecord]
+    {
+        try await withThrowingTaskGroup(of: NameRecord?.self) { group in
+            for record in records {
+                group.addTask { try await BucketObject(record.name, in: bucket).find() }
+            }
+            var found: [[UInt8]: NameRecord] = [:]
+            for try await case let record? in group { found[record.name] = record }
+            return found
+        }
+    }
+}

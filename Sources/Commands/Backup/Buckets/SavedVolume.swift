@@ -1,0 +1,22 @@
+import Model
+import Needles
+
+/// A volume that is read from its files, without a server; every call blocks.
+protocol SavedVolume {
+    /// Visits the key of every file that is not deleted.
+    func forEachKey(_ body: (NeedleKey) throws -> Void) throws
+    func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle?
+}
+
+extension ReadOnlyVolume: SavedVolume {}
+
+extension VolumeImage: SavedVolume {
+    func forEachKey(_ body: (NeedleKey) throws -> Void) throws {
+        var next = NeedleKey?(0)
+        while let first = next {
+            let page = try keys(from: first, limit: 4096)
+            try page.keys.forEach(body)
+            next = page.next
+        }
+    }
+}
