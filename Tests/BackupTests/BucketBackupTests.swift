@@ -4,6 +4,7 @@ import ClusterClient
 import Locks
 import Model
 import Needles
+import Platform
 import TestSupport
 import Testing
 

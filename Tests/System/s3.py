@@ -297,14 +297,20 @@ def restored(lab, _):
     lab.join(server)
     s3.expect("InternalError", "GET", "pics/damaged-name"), s3.expect("InternalError", "GET", "pics/b")
     lab.run("restore -dir=backup -damaged")
-    lab.run("restore -dir=backup -overwrite", code=1, says="S3 bucket")
     check([s3.get(f"pics/{name}") for name in s3.names("pics")] == [b"damaged-chunk", b"new", b"a"], "the objects were not repaired")
+    lab.run("restore -dir=backup -overwrite", says="1 restored")
+    check(s3.get("pics/c") == b"old", "the overwrite was not undone")
     for path in ("pics/b", "pics/c", "pics/damaged-name", "pics"):
         s3.expect(204, "DELETE", path)
     lab.run("restore -dir=backup -ttl=1m", code=1, says="leave out -ttl")
-    s3.put("pics"), lab.run("restore -dir=backup")
+    s3.put("pics"), lab.run("restore -dir=backup", code=1, says="not the one that was saved")
+    # A server that the masters do not remember can still bring the names of another bucket.
+    (saved,) = (lab.base / "backup").glob("s3names_*.dat")
+    shutil.copy(saved, (other := lab.new_server()).directory / f"{saved.name.rpartition('_')[0]}_99.dat")
+    lab.join(other)
     lab.wait("the second names volume", lambda: lab.run("status", code=1, says="several names volumes"))
     lab.run("volume delete -yes", max(lab.volumes("s3names_"))), lab.healthy()
+    lab.run("restore -dir=backup -missing")
     check(s3.get("pics/c") == b"old", "the restored bucket is wrong")
 
 
@@ -338,10 +344,15 @@ def undeleted(lab, random):
 def repaired(lab, _):
     s3 = lab.begin()
     s3.put("pics/damaged-name", b"a"), s3.put("pics/b", b"damaged-chunk"), s3.put("pics/c", b"old")
-    lab.run("backup -dir=backup")
-    s3.put("pics/c", b"new")
-    (names,) = lab.volumes("s3names_")
-    lab.run("volume delete -yes", names), lab.run("restore -dir=backup", names), lab.healthy()
+    # The names return to a snapshot, and so refer to a deleted chunk.
+    lab.stop(server := lab.servers[0])
+    snapshot = {path: path.read_bytes() for path in server.directory.glob("s3names_*") if path.is_file()}
+    lab.join(server), s3.put("pics/c", b"new")
+    lab.wait("the delete of the old chunk", lambda: "0 of 3" in lab.run("bucket sweep -dryRun pics"))
+    lab.stop(server)
+    for path in server.directory.glob("s3names_*"):
+        path.write_bytes(snapshot[path]) if path in snapshot else path.unlink()
+    lab.join(server), lab.healthy()
     follow(lab, lab.run("bucket sweep -dryRun pics", code=1), "bucket check", says='"c": restored')
     lab.stored_bytes()
     lab.stop(server := lab.servers[0])

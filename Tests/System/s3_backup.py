@@ -162,7 +162,7 @@ def lost(lab, _):
     s3.put("pics/b", b"later"), s3.expect(204, "DELETE", "pics/c"), lab.stored_bytes()
     follow(lab, lose("s3names_"), says="2 restored"), lab.healthy()
     check(content(s3) == {name: name.encode() for name in "abc"}, "the objects are not those of the backup")
-    s3.put("pics/late", b"never saved")
+    lab.run("backup -dir=backup"), s3.put("pics/late", b"never saved")
     text = follow(lab, lose("s3_"), code=1, says='"late" is lost')
     check(s3.send("GET", "pics/late").status >= 500, "a name without data gives no error")
     follow(lab, advice(text, "-repair")), lab.healthy()

@@ -55,7 +55,8 @@ final class ObjectRestorer: Sendable {
         if found.lost > 0 {
             found.problems.append(
                 "neither the cluster nor this generation has the data of \(Quantity.count(found.lost, "object")): "
-                    + "bring back missing servers if you can; then \(run.commands.weed("bucket check -repair \(bucket)")) "
+                    + "bring back missing servers if you can; then "
+                    + "\(run.commands.weed("bucket check -repair \(bucket)")) "
                     + "deletes the names that still have no data")
         }
         let text = (["bucket \(bucket): " + found.notes.joined(separator: ", ")] + found.problems)

@@ -28,8 +28,9 @@ package struct DirectoryObjects: ObjectSupply {
         let ids = Set(found.map { volumes[$0].id })
         guard ids.count == 1 else {
             throw ClientFailure(
-                "expected one volume with the names of bucket \(objects.bucket), found \(ids.count): give -dir all disks "
-                    + "with \(objects.bucket.namesCollection)_*.dat and \(objects.bucket.dataCollection)_*.dat, or use -master"
+                "expected one volume with the names of bucket \(objects.bucket), found \(ids.count): "
+                    + "give -dir all disks with \(objects.bucket.namesCollection)_*.dat and "
+                    + "\(objects.bucket.dataCollection)_*.dat, or use -master"
             )
         }
         guard found.count == 1 else {

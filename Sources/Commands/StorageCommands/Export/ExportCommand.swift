@@ -168,7 +168,8 @@ struct ExportCommand: Previewable {
             BucketName(namesCollection: $0.collection)
         }).first {
             Terminal.error(
-                "weed: this takes the pieces of buckets as they are stored; -bucket=\(bucket) exports objects under their names"
+                "weed: this takes the pieces of buckets as they are stored; "
+                    + "-bucket=\(bucket) exports objects under their names"
             )
         }
         let format = try NameFormat(nameFormat)
