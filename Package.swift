@@ -92,9 +92,16 @@ let package = Package(
         library(
             "Admin/MasterAPI",
             [
-                "Access", "AdminDocuments", "Allocation", "Bytes", "Cluster", "ClusterClient",
+                "Access", "AdminDocuments", "Allocation", "BucketMessages", "BucketPages", "Bytes",
+                "Cluster", "ClusterClient",
                 "HTTPClient", "HTTPServer", "Locks", "Log", "Master", "Metrics", "Model", "Pages",
                 "PeerCalls", "Platform", "RPC", "Raft", "ReplicaControl", "Sockets",
+            ]),
+        cold(
+            "Admin/BucketPages",
+            [
+                "Access", "Allocation", "BucketMessages", "Bytes", "HTTPClient", "HTTPServer",
+                "Master", "Model", "Pages", "Platform",
             ]),
         library(
             "Admin/VolumeAPI",

@@ -174,6 +174,34 @@ groups:
         annotations:
           summary: "The sites differ in {{ $value }} files that the primary may have lost or cannot read"
           action: "`weed mirror status` names the volumes and the command."
+      - alert: WeedBucketsUnreadable
+        expr: >-
+          (max without (instance, pod, node) (weed_buckets_with_issue{issue=~".*Missing|namesUnavailable|namesDuplicated"})
+          or max without (instance, pod, node) (last_over_time(weed_buckets_with_issue{issue=~".*Missing|namesUnavailable|namesDuplicated"}[2m]))) > 0
+        for: 2m
+        annotations:
+          summary: "{{ $value }} buckets have objects that cannot be read: {{ $labels.issue }}"
+          action: "`weed status` names the buckets and the commands."
+      - alert: WeedSweepsStalled
+        # A gateway that finds an overdue bucket needs twelve hours to sweep it.
+        expr: max without (instance, pod, node) (max_over_time(weed_buckets_with_issue{issue=~"sweep.*"}[2m])) > 0
+        for: 1d
+        annotations:
+          summary: "{{ $value }} buckets keep their unused files: {{ $labels.issue }}"
+          action: "`weed status` names the buckets and the commands."
+      - alert: WeedNoGateway
+        expr: max without (instance, pod, node) (max_over_time(weed_buckets[2m]) > 0 and max_over_time(weed_s3_gateways[2m]) == 0)
+        for: 5m
+        annotations:
+          summary: "No S3 gateway serves the {{ $value }} buckets"
+          action: Start one. If one runs, check that it reaches the masters.
+      - alert: WeedS3RequestsFail
+        # Status 501 only refuses a feature for which a client has asked.
+        expr: sum by (instance) (rate(weed_s3_requests_total{code=~"50[037]"}[5m])) > 0.1
+        for: 5m
+        annotations:
+          summary: "The S3 gateway {{ $labels.instance }} is returning 5xx errors"
+          action: "Check its log, and `weed status`."
       - alert: WeedBackupFailing
         expr: max by (job, dir) (weed_cluster_backup_failing) == 1
         for: 5m

@@ -15,7 +15,10 @@ final class GatewayMetrics: Sendable {
                 [500, 503, 507].map { (Series(operation: operation, status: $0), UInt64(0)) }
             }))
 
-    func count(_ operation: Operation?, status: Int) {
+    private let times = Mutex<[Operation?: Durations]>([:])
+
+    func count(_ operation: Operation?, status: Int, since start: ContinuousClock.Instant) {
+        times.withLock { $0[operation, default: Durations()].add(since: start) }
         counts.withLock { $0[Series(operation: operation, status: status), default: 0] += 1 }
     }
 
@@ -26,6 +29,14 @@ final class GatewayMetrics: Sendable {
         text.counter("weed_s3_requests_total", "Requests of S3 clients, by operation and status.") {
             for (operation, status, count) in rows.sorted(by: <) {
                 $0.add(["operation": operation, "code": "\(status)"], count)
+            }
+        }
+        let timed = times.withLock { $0 }.map { ($0.map { "\($0)" } ?? "other", $1) }
+        text.histogram(
+            "weed_s3_request_seconds", "Time until the response to an S3 request begins."
+        ) {
+            for (operation, durations) in timed.sorted(by: { $0.0 < $1.0 }) {
+                $0.add(["operation": operation], durations)
             }
         }
     }

@@ -37,6 +37,7 @@ package final class S3Gateway: RequestHandler {
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
         exchange.loop.spawn { [self] in
+            let start = ContinuousClock.now
             let stream = body.here
             var context: CallContext?
             var operation: Operation?
@@ -56,7 +57,7 @@ package final class S3Gateway: RequestHandler {
             } catch {
                 response = failure(S3Error(error), context, id: exchange.fixRequestID())
             }
-            metrics.count(operation, status: response.status)
+            metrics.count(operation, status: response.status, since: start)
             if let signer = context?.signer { exchange.noteUser(signer.name) }
             exchange.respond(HTTPStatus(response.status), body: response.body) {
                 for header in response.headers { $0.add(name: header.name, header.value) }

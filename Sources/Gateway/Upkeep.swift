@@ -2,20 +2,26 @@ import BucketMessages
 package import Buckets
 package import Log
 import Model
+import Sockets
 
 /// Schedules a gateway's work in the background, whose tasks must run on the link's loop.
 package struct Upkeep: Sendable {
     /// The number of noted files after which further buckets wait for the next round.
     private static let notedLimit = 1 << 22
+    private static let reportInterval = Duration.seconds(5)
+    private static let recallDelay = Duration.seconds(30)
 
+    private let address: String
     private let cluster: ClusterLink.OnLoop
     private let cache: BucketCache
     private let interval: Duration
     private let logger: Logger
 
     package init(
-        _ cluster: ClusterLink.OnLoop, _ cache: BucketCache, interval: Duration, logger: Logger
+        _ cluster: ClusterLink.OnLoop, _ cache: BucketCache, address: String, interval: Duration,
+        logger: Logger
     ) {
+        self.address = address
         self.cluster = cluster
         self.cache = cache
         self.interval = interval
@@ -63,23 +69,74 @@ package struct Upkeep: Sendable {
         while interval > .zero, (try? await cluster.sleep(period)) != nil {
             var sweeps: [Sweep] = []
             var noted = 0
+            let flagged = Set(await announce()?.buckets ?? [])
             for name in (try? await BucketLife.all(cluster)) ?? [] where noted < Self.notedLimit {
                 await attempt(name, "swept") {
                     let bucket = Bucket(name, cluster, cache)
-                    guard try await Sweep.claim(bucket, every: interval) else { return }
-                    sweeps.append(try await Sweep(bucket))
-                    noted += sweeps[sweeps.count - 1].unusedCount
+                    let record = try await report(bucket, isFlagged: flagged.contains("\(name)"))
+                    guard try await record.claim(every: interval) else { return }
+                    let sweep = try await SweepRecord.watching(bucket) { try await Sweep(bucket) }
+                    // A sweep that does not look again must not later clear a newer finding.
+                    guard sweep.hasFindings else { return try await finish(sweep) }
+                    sweeps.append(sweep)
+                    noted += sweep.unusedCount
                 }
             }
             for sweep in sweeps {
-                await attempt(sweep.bucket.name, "swept") {
-                    let count = try await sweep.finish(isForced: false)
-                    logger.info(
-                        "bucket swept",
-                        metadata: ["bucket": "\(sweep.bucket.name)", "deleted": "\(count)"])
-                }
+                await attempt(sweep.bucket.name, "swept") { try await finish(sweep) }
             }
         }
+    }
+
+    private func finish(_ sweep: Sweep) async throws {
+        let count = try await sweep.finishAndReport(isForced: false)
+        logger.info(
+            "bucket swept", metadata: ["bucket": "\(sweep.bucket.name)", "deleted": "\(count)"])
+    }
+
+    /// Tells the leader of this gateway, and each new leader all findings, until the task is cancelled.
+    package func report() async {
+        var term = UInt64?.none
+        var recall = Task<Void, Never>?.none
+        repeat {
+            guard let reply = await announce(), reply.key != term else { continue }
+            term = reply.key
+            recall?.cancel()
+            recall = cluster.loop.spawn { await recallFindings() }
+        } while (try? await cluster.sleep(Self.reportInterval)) != nil
+        recall?.cancel()
+    }
+
+    private func announce() async -> LeaderReply? {
+        var request = LeaderRequest(.report)
+        request.gateway = address
+        return try? await cluster.ask(request)
+    }
+
+    /// Reports on each bucket once, and returns to those that cannot be read yet.
+    private func recallFindings() async {
+        var pending = [BucketName]?.none
+        repeat {
+            if pending == nil { pending = try? await BucketLife.all(cluster) }
+            guard let names = pending else { continue }
+            pending = []
+            for name in names where !Task.isCancelled {
+                do {
+                    _ = try await report(Bucket(name, cluster, cache), isFlagged: false)
+                } catch {
+                    if (error as? BucketError)?.kind != .noBucket { pending?.append(name) }
+                }
+            }
+            if pending == [] { return }
+        } while (try? await cluster.sleep(Self.recallDelay)) != nil
+    }
+
+    /// Reads a bucket's record, and tells the leader unless neither knows of a finding.
+    private func report(_ bucket: Bucket, isFlagged: Bool) async throws -> SweepRecord {
+        let record = try await SweepRecord(of: bucket)
+        let finding = record.finding(every: interval)
+        if finding != nil || isFlagged { try await SweepRecord.tell(finding, of: bucket) }
+        return record
     }
 
     private func attempt(_ name: BucketName, _ verb: String, _ step: () async throws -> Void) async

@@ -264,3 +264,39 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedMirrorDiffers", alertstate="firing"})', eval_time: 5m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedMirrorDiffers", alertstate="firing"})', eval_time: 6m, exp_samples: [{value: 1}]}
+  - name: a bucket lacks its names, also across an election
+    interval: 1m
+    input_series:
+      - {series: 'weed_buckets_with_issue{instance="a", issue="namesMissing"}', values: 0 1 stale}
+      - {series: 'weed_buckets_with_issue{instance="b", issue="namesMissing"}', values: _x3 1 1 0}
+      - {series: 'weed_buckets_with_issue{instance="b", issue="namesWithoutSpare"}', values: 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedBucketsUnreadable", alertstate="firing"})', eval_time: 2m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedBucketsUnreadable", alertstate="firing"})', eval_time: 3m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="WeedBucketsUnreadable", alertstate="firing"})', eval_time: 5m, exp_samples: []}
+  - name: a sweep waits for the operator, and an overdue one catches up
+    interval: 1m
+    input_series:
+      - {series: 'weed_buckets_with_issue{instance="a", issue="sweepWaiting"}', values: 1x1500}
+      - {series: 'weed_buckets_with_issue{instance="a", issue="sweepOverdue"}', values: 1x720 0x780}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedSweepsStalled", alertstate="firing"})', eval_time: 23h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedSweepsStalled", alertstate="firing"})', eval_time: 24h, exp_samples: [{value: 1}]}
+  - name: the last gateway stops, beside a cluster without buckets
+    interval: 1m
+    input_series:
+      - {series: 'weed_buckets{job="m", instance="a"}', values: 2x15}
+      - {series: 'weed_s3_gateways{job="m", instance="a"}', values: 1 0x14}
+      - {series: 'weed_buckets{job="n", instance="b"}', values: 0x15}
+      - {series: 'weed_s3_gateways{job="n", instance="b"}', values: 0x15}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedNoGateway", alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedNoGateway", alertstate="firing"})', eval_time: 9m, exp_samples: [{value: 1}]}
+  - name: one gateway fails, and another refuses a feature
+    interval: 1m
+    input_series:
+      - {series: 'weed_s3_requests_total{instance="a", code="503"}', values: 0+60x15}
+      - {series: 'weed_s3_requests_total{instance="b", code="501"}', values: 0+60x15}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedS3RequestsFail", alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedS3RequestsFail", alertstate="firing"})', eval_time: 8m, exp_samples: [{value: 1}]}

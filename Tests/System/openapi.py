@@ -165,6 +165,7 @@ class Tour:
         assert len(call("volume", "listLiveFiles", volume=volume, onlyChunked="true")["files"]) == 1
         call("master", "getVolumePage", id=volume)
         call("master", "getFilePage", fid=fid)
+        call("master", "getBucketPage", 400, bucket="-")
         call("volume", "preflight", fid=fid)
         call("volume", "deleteFile", 202, fid=fid)
         call("volume", "deleteFile", 404, fid=fid)

@@ -1591,6 +1591,29 @@ paths:
             `Error`.
           headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
 
+  /ui/bucket:
+    get:
+      operationId: getBucketPage
+      tags: [pages]
+      summary: Show 100 names of a bucket
+      description: Names that have a `/` after the prefix are combined into one link. `-disableHttp` turns this page off.
+      x-permission: {master: admin}
+      parameters:
+        - {name: bucket, in: query, required: true, description: The bucket., schema: {type: string}}
+        - {name: prefix, in: query, description: "What the names begin with, of up to 1,024 bytes.", schema: {type: string}}
+        - {name: after, in: query, description: "The name after which the page begins, of up to 1,024 bytes.", schema: {type: string}}
+      responses:
+        "200": {description: The page., content: {text/html: {schema: {type: string}}}}
+        "400": {description: A parameter is invalid., content: {text/html: {schema: {type: string}}}}
+        "401":
+          description: The caller is not admitted.
+          headers: {X-Weed-Refusal: {$ref: "#/components/headers/X-Weed-Refusal"}}
+          content: {text/html: {schema: {type: string}}}
+        "404": {description: The bucket does not exist., content: {text/html: {schema: {type: string}}}}
+        "503":
+          description: There is no leader, or no server has listed the names within 5 s. The body is a page or an `Error`.
+          headers: {Retry-After: {$ref: "#/components/headers/Retry-After"}}
+
 components:
   securitySchemes:
     bearerToken:
@@ -2306,6 +2329,9 @@ components:
           items: {$ref: "#/components/schemas/CopyCount"}
           description: The connected volumes by their configured number of copies.
         encodedSurvive: {$ref: "#/components/schemas/Protection"}
+        buckets: {type: integer, description: "The S3 buckets. This and the next two are absent without buckets and gateways."}
+        bucketsWithoutSpare: {type: integer, description: The buckets whose writes can stop while one server is off.}
+        gateways: {type: array, items: {type: string}, description: "Up to 256 S3 gateways that have reported within 20 s."}
         usable:
           type: array
           items: {$ref: "#/components/schemas/UsableSpace"}

@@ -47,6 +47,12 @@ extension ClusterReport {
         if let serversUp, let serversDown {
             lines.append("Volume servers:  \(count(up: serversUp, down: serversDown))")
         }
+        if let buckets, let gateways {
+            let limited = bucketsWithoutSpare ?? 0
+            let limit = " (writes to \(limited) can stop while one server is off)"
+            lines.append("Buckets:         \(buckets)\(limited > 0 ? limit : "")")
+            lines.append("S3 gateways:     \(gateways.isEmpty ? "none seen" : gateways.listed(8))")
+        }
         if let mirror {
             var status = MirrorStatus()
             status.lag = mirror.lagSeconds?.seconds.map { .seconds($0) }

@@ -85,13 +85,18 @@ struct Census {
     )
         async throws
     {
-        guard try await !bucket.call(.findMissing(files), data: volume).keys.isEmpty,
-            try await bucket.records.read(key)?.tag == record.tag
-        else { return }
+        // No server can answer for a volume that was deleted or forgotten.
+        if try await volumes.contains(volume) ? true : bucket.survey().contains(volume),
+            try await bucket.call(.findMissing(files), data: volume).keys.isEmpty
+        {
+            return
+        }
+        guard try await bucket.records.read(key)?.tag == record.tag else { return }
         throw BucketError(
             .failed,
             "object \(String(decoding: record.name, as: UTF8.self).debugDescription) lacks its data in volume "
-                + "\(volume), so names may have been lost too: see `weed bucket check \(bucket.name)`"
+                + "\(volume), so names may have been lost too: see `weed bucket check \(bucket.name)`",
+            finding: .dataMissing
         )
     }
 }

@@ -20,22 +20,6 @@ package struct Sweep: Sendable {
     package var unusedCount: Int { census.unusedCount }
     package var hasFindings: Bool { unusedCount > 0 || !ended.isEmpty }
 
-    /// Returns whether a bucket is due, and if so tells the other gateways that this one sweeps it.
-    package static func claim(_ bucket: Bucket, every interval: Duration) async throws -> Bool {
-        let last = try await bucket.records.read(RecordKey.sweep)
-        let since =
-            if let last { last.modified } else { try await BucketLife(bucket).creationTime() }
-        let age = Duration.milliseconds(
-            Int64(bitPattern: bucket.environment.wallClock &- since).magnitude)
-        // A sweep that has failed, or whose gateway has stopped, is tried again sooner.
-        let wait = bucket.cache.settings.sweepWait
-        guard age >= (last?.kind == .runningSweep ? min(interval, wait * 2) : interval) else {
-            return false
-        }
-        return try await bucket.records.swap(
-            RecordKey.sweep, from: last, to: bucket.environment.newRecord(.runningSweep))
-    }
-
     /// Notes what seems unused, and changes nothing.
     package init(_ bucket: Bucket) async throws {
         self.bucket = bucket
@@ -78,6 +62,13 @@ package struct Sweep: Sendable {
         return count
     }
 
+    /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.
+    package func finishAndReport(isForced: Bool) async throws -> Int {
+        let count = try await SweepRecord.watching(bucket) { try await finish(isForced: isForced) }
+        try? await SweepRecord.tell(nil, of: bucket)
+        return count
+    }
+
     private func removeEndedUploads() async throws {
         try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
 
@@ -100,7 +91,8 @@ package struct Sweep: Sendable {
             throw BucketError(
                 .failed,
                 "\(count + unlisted) of its \(second.fileCount) files have no name, as after an outage or a loss of "
-                    + "names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`"
+                    + "names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
+                finding: .sweepWaiting
             )
         }
         _ = try await bucket.survey()

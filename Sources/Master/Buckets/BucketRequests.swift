@@ -10,7 +10,7 @@ import ReplicaControl
 /// Carries out the requests of S3 gateways on the leader.
 struct BucketRequests {
     /// The number of volumes in which the leader looks for a bucket's marker.
-    private static let markerProbes = 8
+    static let markerProbes = 8
 
     let core: MasterCore
 
@@ -44,6 +44,7 @@ struct BucketRequests {
     private func perform(_ request: LeaderRequest) async throws -> LeaderReply {
         switch (request.action, request.bucket) {
         case (.list, _): return try read { try $0.list() }
+        case (.report, _): return try note(request)
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
@@ -62,6 +63,22 @@ struct BucketRequests {
             )
             .survey(bucket, names: request.volume, view.scheduler, view.conditions)
         }
+    }
+
+    private func note(_ request: LeaderRequest) throws -> LeaderReply {
+        let names = try read { directory in
+            try request.bucket.map { try directory.find($0, expected: request.volume).volume }
+        }
+        let reply = core.shared.withLock { shared -> LeaderReply? in
+            guard let names else {
+                let catalog = shared.topology.catalog
+                return shared.leader?.buckets.note(gateway: request.gateway, catalog)
+            }
+            shared.leader?.buckets.note(request.finding, names: names)
+            return LeaderReply()
+        }
+        guard let reply else { throw BucketError(.unavailable, Refusal.lostLeadership.text) }
+        return reply
     }
 
     private func exclusively(_ bucket: BucketName, _ body: () async throws -> Void) async throws {

@@ -33,7 +33,9 @@ struct MasterHandler: RequestHandler {
     @inline(never)
     private func authorize(_ route: Route, _ request: HTTPRequest, _ exchange: Exchange) {
         if let refusal = refusal(route.permission, request, exchange) {
-            if route == .filePage { return admin.refuseFilePage(request, exchange) }
+            if route == .filePage || route == .bucketPage {
+                return admin.refuseFilePage(request, exchange)
+            }
             return refusal.send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
@@ -91,7 +93,7 @@ struct MasterHandler: RequestHandler {
                     await BucketRequests(core: core).reply(parameters).sendLater(request, exchange)
                 }
             }
-        case .page, .ownPage, .volumePage, .filePage, .clusterReport:
+        case .page, .ownPage, .volumePage, .filePage, .bucketPage, .clusterReport:
             admin.show(route, request, exchange, showsCookies: showsCookies(request, exchange))
         case .health, .favicon, .clusterStatus, .clusterHealth, .ready, .directories,
             .statsCounter, .statsMemory, .statsTLS:

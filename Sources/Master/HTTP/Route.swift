@@ -21,6 +21,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
     case page, ownPage, favicon
     /// The page of one volume, and the page that looks up a file id on its replicas.
     case volumePage, filePage
+    /// The page that lists the names in a bucket.
+    case bucketPage
     case statsCounter, statsMemory, statsTLS
     /// Any other path with a single segment, which is treated as a file id.
     case file
@@ -41,7 +43,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .file, .page,
             .move, .moveStop, .moves, .drain, .drainStop, .drains, .balance, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .rule,
+            .replicas, .forgetServer, .ids, .placement, .plan, .volumePage, .filePage, .bucketPage,
+            .rule,
             .rules, .clusterReport, .backup, .forgetBackup, .bucket:
             .leader
         case .clusterStatus, .clusterHealth, .health, .ready, .ownPage, .favicon,
@@ -55,6 +58,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         switch self {
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .file, .page,
             .moves, .drains, .jobs, .replicas, .ids, .placement, .plan, .volumePage, .filePage,
+            .bucketPage,
             .rules, .clusterReport, .bucket:
             true
         default: false
@@ -71,6 +75,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         case .job, .rule: !isReading && !isDryRun()
         case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .submit,
             .delete, .moves, .drains, .directories, .jobs, .replicas, .placement, .plan, .filePage,
+            .bucketPage,
             .rules, .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page,
             .ownPage, .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
             .volumePage, .bucket:
@@ -83,7 +88,8 @@ package enum Route: Sendable, Hashable, CaseIterable {
         case .assign, .lookup, .status, .volumeGrow, .volumeStatus, .volumeVacuum, .volumeLookup,
             .volumeAccept, .collectionDelete, .collectionInfo, .submit, .delete, .move, .moveStop,
             .moves, .drain, .drainStop, .drains, .balance, .directories, .job, .jobStop, .jobs,
-            .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .rule, .rules, .backup,
+            .replicas, .forgetServer, .ids, .placement, .plan, .filePage, .bucketPage, .rule,
+            .rules, .backup,
             .forgetBackup, .bucket:
             .admin
         case .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
@@ -132,6 +138,7 @@ package enum Route: Sendable, Hashable, CaseIterable {
         ("/", .page), ("/ui/index.html", .ownPage), ("/favicon.ico", .favicon),
         ("/stats/counter", .statsCounter), ("/stats/memory", .statsMemory),
         ("/stats/tls", .statsTLS), ("/ui/volume", .volumePage), ("/ui/file", .filePage),
+        ("/ui/bucket", .bucketPage),
     ]
 
     private static func rare(_ path: Span<UInt8>) -> Route {

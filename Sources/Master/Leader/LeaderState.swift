@@ -32,6 +32,7 @@ struct LeaderState {
     /// The start time and total work of each drain, for progress reports.
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var unplacedUploads = UnplacedUploads()
+    var buckets = BucketNotes()
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a change of the drains or of a ``MasterNote`` is being committed; others must wait.

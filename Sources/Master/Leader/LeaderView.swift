@@ -24,6 +24,7 @@ package struct LeaderView {
     /// The notes about automatic work that outside tools, such as SeaweedFS's shell, have paused.
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
+    package let buckets: BucketNotes
     package let history: ClusterHistory
     /// The state of the mirror; `nil` without one.
     package let mirror: MirrorStatus?
@@ -35,6 +36,7 @@ package struct LeaderView {
         topology = shared.topology
         scheduler = leader.scheduler
         unplacedUploads = leader.unplacedUploads
+        buckets = leader.buckets
         history = shared.history
         conditions = shared.conditions
         let site = leader.site.status(

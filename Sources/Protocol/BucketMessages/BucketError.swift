@@ -24,8 +24,11 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
 
     package let kind: Kind
     package let description: String
+    /// What the operator should learn, if the error has stopped a sweep.
+    package let finding: SweepFinding?
 
-    package init(_ kind: Kind, _ description: String) {
+    package init(_ kind: Kind, _ description: String, finding: SweepFinding? = nil) {
+        self.finding = finding
         self.kind = kind
         self.description = description
     }

@@ -5,6 +5,9 @@ package struct LeaderRequest: Sendable {
     package enum Action: String, Sendable {
         /// Lists the buckets.
         case list
+        /// Replaces a bucket's `finding`. Without a bucket, it announces a `gateway`, and returns the
+        /// buckets that have findings, with a `key` that changes with each election.
+        case report
         /// Returns a bucket's names volume with its servers.
         case find
         /// Like `find`, but first creates the names volume if there is none.
@@ -29,6 +32,8 @@ package struct LeaderRequest: Sendable {
     package let volume: VolumeID
     package var count: UInt64 = 0
     package var bytes: UInt64 = 0
+    package var finding: SweepFinding?
+    package var gateway = ""
 
     package init(_ action: Action, _ bucket: BucketName? = nil, volume: VolumeID = 0) {
         self.action = action
@@ -43,12 +48,17 @@ package struct LeaderRequest: Sendable {
             action, BucketName(parameters("bucket")), volume: VolumeID(parameters("volume")) ?? 0)
         count = UInt64(UInt16(parameters("count")) ?? 1)
         bytes = UInt64(UInt32(parameters("bytes")) ?? 0)
+        finding = SweepFinding(rawValue: parameters("finding"))
+        gateway = parameters("gateway")
     }
 
     /// The path and query of the request.
     package var target: String {
         "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
             + "&volume=\(volume)&count=\(count)&bytes=\(bytes)"
+            + (finding.map { "&finding=\($0.rawValue)" } ?? "")
+            + (gateway.isEmpty
+                ? "" : "&gateway=" + PercentEncoding.encode(gateway.utf8) { $0.isAlphanumeric })
     }
 }
 

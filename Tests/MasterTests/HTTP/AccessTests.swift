@@ -62,7 +62,7 @@ extension MasterConfiguration {
                     let response = try await http(master.port, method, path)
                     #expect((response.status == 401) != open.contains(path), "\(method) \(path)")
                     guard response.status == 401 else { continue }
-                    #expect(response.body.isEmpty == (path != "/ui/file"))
+                    #expect(response.body.isEmpty == !path.hasPrefix("/ui/"))
                     #expect(response.headers["x-weed-refusal"]?.contains("-whiteList") == true)
                 }
             }

@@ -10,6 +10,7 @@ extension Advice {
     var volumes: [HealthIssue] {
         let shards = ShardAdvice(advice: self)
         let protection = ProtectionAdvice(advice: self)
+        let buckets = BucketAdvice(advice: self).issues
         let unreadable = [
             lost, onlyStale, shards.lost, shards.unconverted(.shardsLost), shards.absentUnconverted,
             LostFilesAdvice(advice: self).issue, TierAdvice(advice: self).lost,
@@ -28,7 +29,8 @@ extension Advice {
             scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
             shards.postponedWork, protection.givenUpHosts, protection.readsOnly,
         ]
-        return (unreadable + atRisk + others).compactMap(\.self)
+        return unreadable.compactMap(\.self) + buckets.filter { $0.effect == .unreadable }
+            + (atRisk + others).compactMap(\.self) + buckets.filter { $0.effect != .unreadable }
     }
 
     func title(_ kind: VolumeIssue.Kind, _ one: String, _ several: String, _ rest: String)
@@ -124,7 +126,8 @@ extension Advice {
         }
         return HealthIssue(
             .unreadable, title(.lost, "is", "are", "unavailable"), seconds: seconds(.lost),
-            reasons: lines.limited, remedy: "\(first) " + options.joined(separator: ". "))
+            reasons: lines.limited + BucketAdvice.names(among: volumes),
+            remedy: "\(first) " + options.joined(separator: ". "))
     }
 
     private func restore(_ ids: NamedVolumes) -> String {
@@ -144,7 +147,8 @@ extension Advice {
         return HealthIssue(
             .unreadable, "Some volumes have only stale replicas, which lack the latest writes",
             seconds: seconds(.onlyStale),
-            reasons: Advice.reasons(here) + absences(volumes).lines.limited,
+            reasons: Advice.reasons(here) + absences(volumes).lines.limited
+                + BucketAdvice.names(among: volumes),
             remedy: "Start the servers that have the current replicas. "
                 + accept.offer("If no current replica is left, go on with a stale one"))
     }

@@ -59,6 +59,11 @@ extension ClusterReport {
         if bases.tiered > 0 { volumesTiered = bases.tiered }
         volumesLackingShards = leader.count(.shardsLost) + leader.count(.shardsMissing)
         catalog = topology.catalog.isEnabled
+        if case let health = BucketHealth(leader), health.isInUse {
+            buckets = health.buckets.count
+            bucketsWithoutSpare = health.withoutSpare.count
+            gateways = leader.view.buckets.gateways
+        }
         mirror = leader.view.mirror.map { MirrorSummary($0) }
     }
 

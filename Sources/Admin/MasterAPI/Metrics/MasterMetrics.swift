@@ -20,6 +20,7 @@ package struct MasterMetrics: Sendable {
     /// Only the leader exports volume and server metrics, so a sum over all masters counts them
     /// once.
     package func write(to text: inout MetricsText) async {
+        await MarkerSurvey(core).update()
         text = await ListingExecutor.run { [text] in
             var text = text
             collect(into: &text)
@@ -66,6 +67,7 @@ package struct MasterMetrics: Sendable {
         Self.write(leader.view.scheduler, to: &text)
         RuleSurvey(leader.view).write(to: &text)
         MirrorHealth(leader.view)?.write(to: &text)
+        BucketHealth(leader).write(to: &text)
         BackupHealth(core).write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."

@@ -1,8 +1,11 @@
 import Access
+import BucketMessages
+import BucketPages
 import Bytes
 import HTTPClient
 import HTTPServer
 import Master
+import Model
 import Pages
 
 /// Serves the HTML pages and the health report, and hides the cookies of file ids in them.
@@ -19,6 +22,7 @@ struct PageRoutes {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
         Task(executorPreference: ListingExecutor.shared) {
+            await MarkerSurvey(core).update()
             let peers = await survey.versions(core)
             var reply = ReportRoute(core: core).reply(
                 peers, isForwarded: request.hasHeader("x-weed-forwarded"),
@@ -35,11 +39,12 @@ struct PageRoutes {
         guard isReading || route == .page || route == .ownPage else {
             return Reply.methodNotAllowed("GET, HEAD").send(request, exchange)
         }
-        let isLookup = route == .filePage
+        let isLookup = route == .filePage || route == .bucketPage
         Task(executorPreference: ListingExecutor.shared) {
             let reply: Reply
             do throws(PageFailure) {
-                // The lookup masks its own texts, because its link needs the cookie.
+                // The lookup masks its own texts, because its link needs the cookie, and the name of an
+                // object may look like a file id.
                 reply = .page(
                     200, try await html(route, request), showsCookies: showsCookies || isLookup)
             } catch {
@@ -59,6 +64,23 @@ struct PageRoutes {
         reply.send(request, exchange)
     }
 
+    private func names(_ request: HTTPRequest) async throws(PageFailure) -> HTML {
+        guard let bucket = BucketName(request.query["bucket"] ?? "") else {
+            throw PageFailure(400, "This is not the name of a bucket", BucketName.rule)
+        }
+        let names = NamesPage(
+            bucket, prefix: request.query["prefix"] ?? "", after: request.query["after"] ?? "")
+        var page = StatusPage.frame(core, about: "Bucket \(bucket)", verdict: "Bucket \(bucket)")
+        page.summary = StatusPage.navigation(core)
+        do {
+            try await names.fill(&page, core, client)
+        } catch {
+            let status = error.kind == .noBucket ? 404 : error.kind == .tooLarge ? 400 : 503
+            throw PageFailure(status, "Bucket \(bucket) cannot be listed", error.description)
+        }
+        return page.html
+    }
+
     private func html(_ route: Route, _ request: HTTPRequest) async throws(PageFailure) -> HTML {
         let address = TableQuery(prefixes: StatusPage.tables) { request.query[$0] }
         switch route {
@@ -66,7 +88,9 @@ struct PageRoutes {
         case .filePage:
             return try await FilePage.html(
                 core, id: request.query["fid"] ?? "", fileChecks, client, address)
+        case .bucketPage: return try await names(request)
         default:
+            await MarkerSurvey(core).update()
             let peers = await survey.versions(core)
             return StatusPage.html(core, address, peers)
         }

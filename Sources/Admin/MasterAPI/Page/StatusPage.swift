@@ -1,3 +1,4 @@
+import BucketPages
 import Cluster
 import HTTPClient
 import Master
@@ -8,7 +9,7 @@ import ReplicaControl
 /// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
     /// The prefixes that keep the query parameters of the page's tables apart, one per table.
-    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-"]
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-", "b-"]
 
     /// The maximum number of settings whose usable space is among the key figures.
     private static let usableLimit = 3
@@ -71,6 +72,15 @@ enum StatusPage {
             page.sections.insert(HistoryCharts.section(leader.view.history), at: 0)
             let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
             page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
+            if case let health = BucketHealth(leader), health.isInUse {
+                let issues = health.found.flatMap { issue, buckets in
+                    buckets.map { ($0, issue.rawValue) }
+                }
+                BucketList(
+                    leader.view, health.buckets, issues: issues, withoutSpare: health.withoutSpare
+                )
+                .add(to: &page, address)
+            }
             page.sections += sections(leader.view, volumes, address, core.advertised)
             if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
                 let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)

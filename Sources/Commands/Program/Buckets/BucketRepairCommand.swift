@@ -115,6 +115,11 @@ struct BucketRepairCommand: Previewable, Sendable {
                     : Terminal.line("\(ObjectSelection.quoted(name)): \(outcome)"))
         }
         let found = counts.withLock { $0 }
+        if checked != nil {
+            try BucketSession(admin).run(in: name) {
+                await SweepRecord.noteCheck(of: $0, hasLosses: found[.lost] != nil)
+            }
+        }
         Terminal.error(
             "weed: " + (checked.map { "\($0) checked, \(found[.removed] ?? 0) removed, " } ?? "")
                 + "\(found[.restored] ?? 0) restored")

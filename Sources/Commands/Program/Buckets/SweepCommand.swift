@@ -30,11 +30,16 @@ struct SweepCommand: Previewable, Sendable {
     }
 
     /// Notes what seems unused, and passes the sweep on.
-    private func begin<Value: Sendable>(_ body: @escaping @Sendable (Sweep) async throws -> Value)
+    private func begin<Value: Sendable>(
+        isDryRun: Bool, _ body: @escaping @Sendable (Sweep) async throws -> Value
+    )
         throws -> Value
     {
         let settings = try BucketSettings(sweepWait: wait, flag: "wait")
-        return try BucketSession(admin, settings).run(in: name) { try await body(Sweep($0)) }
+        return try BucketSession(admin, settings).run(in: name) { bucket in
+            guard !isDryRun else { return try await body(Sweep(bucket)) }
+            return try await body(SweepRecord.watching(bucket) { try await Sweep(bucket) })
+        }
     }
 
     private static func finding(_ sweep: Sweep) -> String {
@@ -42,18 +47,18 @@ struct SweepCommand: Previewable, Sendable {
     }
 
     func preview(_ preview: Preview) throws {
-        let sweep = try begin { $0 }
+        let sweep = try begin(isDryRun: true) { $0 }
         preview.add("bucket \(name)") {
             "\(Self.finding(sweep)), and would be deleted if they stay so"
         }
     }
 
     func run() throws {
-        let count = try begin { sweep in
+        let count = try begin(isDryRun: false) { sweep in
             if sweep.hasFindings {
                 Terminal.error("weed: \(Self.finding(sweep)); looking again in \(wait.argument)")
             }
-            return try await sweep.finish(isForced: isForced)
+            return try await sweep.finishAndReport(isForced: isForced)
         }
         admin.format.print(
             "deleted \(Quantity.count(count, "unused file")); a vacuum frees the space"

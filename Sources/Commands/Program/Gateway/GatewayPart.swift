@@ -51,17 +51,19 @@ struct GatewayPart: Sendable {
                 error, bind: process.bind, port: flags.port, flags.prefix + "port")
         }
 
-        report =
-            "weed: S3 is served at \(tls.scheme)://\(PeerAddress(host: process.address.host, port: server.port).http)"
+        let address = PeerAddress(host: process.address.host, port: server.port).http
+        report = "weed: S3 is served at \(tls.scheme)://\(address)"
         let loop = context.loops.next()
         close = {
             await cache.awaitCleanups(in: link.on(loop))
             link.close()
         }
         let upkeep = Upkeep(
-            link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
+            link.on(loop), cache, address: address, interval: .seconds(flags.sweepInterval.seconds),
+            logger: logger)
         tasks = [
             loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
+            loop.spawn { await upkeep.report() },
             Self.watch([flags.config], from: [keys], settings, logger) {
                 gateway.replaceKeys(with: try settings.keys(in: $0[0]))
             },

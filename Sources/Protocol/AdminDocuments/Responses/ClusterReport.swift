@@ -130,6 +130,10 @@ package struct ClusterReport: Sendable, Codable {
     package var copies: [CopyCount]?
     /// The losses that every connected encoded volume survives.
     package var encodedSurvive: Protection?
+    /// The number of buckets, and of those that take no writes while some server is off.
+    package var buckets, bucketsWithoutSpare: Int?
+    /// The addresses of the S3 gateways that have reported recently.
+    package var gateways: [String]?
     package var freeBytes: UInt64?
     package var usable: [SpaceEntry]?
 

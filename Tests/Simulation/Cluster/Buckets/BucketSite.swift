@@ -100,7 +100,7 @@ final class BucketSite: @unchecked Sendable {
         }
         var reply = try directory.find(bucket, expected: request.volume)
         switch request.action {
-        case .list, .locate, .find, .create, .preview: break
+        case .list, .report, .locate, .find, .create, .preview: break
         case .describe: return try directory.describe(bucket, names: request.volume)
         case .survey:
             return try directory.survey(
