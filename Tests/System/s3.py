@@ -232,7 +232,8 @@ def outage(lab, random):
     gateway = lab.gateway("-sweepInterval=1s", "-sweepWait=1s")
     lab.wait("the sweep to ask", lambda: "weed bucket sweep -force pics" in gateway.log())
     lab.run("bucket sweep -dryRun pics", says="seem unused")
-    check(lab.stored_bytes() > 1_000_000, "the files were deleted unasked")
+    lab.wait("the report", lambda: lab.run("status", code=1, says="so many unused files"))
+    check(lab.vacuumed_bytes() > 1_000_000, "the files were deleted unasked")
     follow(lab, gateway.log(), "bucket sweep", "-wait=1s")
     check(lab.stored_bytes() < 20_000 and S3(gateway.port).get("pics/new") == b"new", "the sweep has deleted the wrong files")
 

@@ -136,7 +136,10 @@ class GatewayCluster(Cluster):
         self.wait("a healthy cluster", lambda: not self.active_jobs() and self.run("status"))
 
     def stored_bytes(self) -> int:
-        """Vacuums, and returns the size of the data files of all buckets."""
         self.healthy()
+        return self.vacuumed_bytes()
+
+    def vacuumed_bytes(self) -> int:
+        """Vacuums, and returns the size of the data files of all buckets."""
         self.ask("/vol/vacuum?garbageThreshold=0")
         return sum(path.stat().st_size for server in self.servers for path in server.directory.glob("s3*.dat"))
