@@ -105,10 +105,13 @@ struct BucketRequests {
             // The last plan is that of the data, whose failure explains the most.
             let plan =
                 plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
-            do {
+            do throws(Refusal) {
                 _ = try core.previewPlacement(plan)
             } catch {
-                throw BucketError(.unavailable, "\(error)")
+                let cause = core.shared.withLock { PassingShortage($0, layout: plan.layout).cause }
+                let reason = cause ?? error.text.split(separator: "\n").joined(separator: "; ")
+                throw BucketError(
+                    cause == nil ? .full : .unavailable, "no volume can be added: \(reason)")
             }
             guard !isPreview else { return }
             if let failure = await core.volumeCreator.grow(plan, progress: {}).failure {

@@ -83,6 +83,10 @@ final class ObjectRestorer: Sendable {
             let repair = repair(bucket)
             if let count = try await repair.check(removesLost: false) {
                 note("\(Quantity.count(count, "object")) checked")
+                let hasLosses = findings.withLock { $0.lost > 0 }
+                if !options.isDryRun {
+                    await SweepRecord.noteCheck(of: bucket, hasLosses: hasLosses)
+                }
             }
             guard let time, case let count = try await repair.dropUploads(begunBefore: time),
                 count > 0

@@ -26,7 +26,8 @@ struct BucketAftercare {
                             "weed: bucket \(name): \(ObjectSelection.quoted(object)) is \(outcome)")
                     }
                     if let time { try await repair.dropUploads(begunBefore: time) }
-                    _ = try await repair.check(removesLost: false)
+                    guard try await repair.check(removesLost: false) != nil else { return }
+                    await SweepRecord.noteCheck(of: bucket, hasLosses: lost.withLock { $0 > 0 })
                 }
             } catch {
                 return "bucket \(name) could not be checked: \(error)"
