@@ -14,9 +14,12 @@ package enum StateFormat: UInt8, Sendable, Comparable, CaseIterable {
     case sites = 4
     /// Release 0.5 reads this format.
     case tiers = 5
-    case writableVolumes = 6
+    /// The first bucket needs this format, and so does a rule with `writableVolumes`.
+    ///
+    /// Release 0.5 could decode a bucket's rows, but would apply rules and commands to its names.
+    case buckets = 6
 
-    package static let newest = StateFormat.writableVolumes
+    package static let newest = StateFormat.buckets
 
     /// Orders formats by age.
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

@@ -111,7 +111,7 @@ extension ConsensusStatus {
         for (format, use) in [
             (StateFormat.erasureCoding, "use of erasure coding"), (.rules, "rule"),
             (.sites, "mirror"), (.tiers, "use of the tier"),
-            (.writableVolumes, "rule with writableVolumes"),
+            (.buckets, "bucket or rule with writableVolumes"),
         ] {
             formatBlockers[format] = blockers[format.rawValue].map {
                 "the first \(use) needs every master to run this release without -holdUpgrade, but "

@@ -37,7 +37,7 @@ public struct StoredState: Sendable {
         case .rules: "rules were used (\(state.catalog.rules.count) now)"
         case .sites: "a mirror was used"
         case .tiers: "the tier was used"
-        case .writableVolumes: "a rule with writableVolumes was used"
+        case .buckets: "a bucket or a rule with writableVolumes was used"
         }
     }
 

@@ -83,7 +83,7 @@ import Testing
         let state = Self.state(rule)
         #expect(try MasterCommand(decoding: command.encoded) == command)
         let restored = try MasterState(decoding: state.encoded, pages: state.pages)
-        #expect(restored.format == .writableVolumes && restored.catalog.rules.all == [rule])
+        #expect(restored.format == .buckets && restored.catalog.rules.all == [rule])
     }
 
     @Test func theClosestRuleAppliesByTheBytesOfItsName() throws {
