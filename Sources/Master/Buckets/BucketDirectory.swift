@@ -110,18 +110,10 @@ struct BucketDirectory {
     }
 
     /// Returns the layouts for a names volume, the best first.
-    ///
-    /// Uploads can go to other data volumes while a server is down, but the names need a third replica.
     func layouts(ofNames bucket: BucketName, beside data: LayoutKey) -> [LayoutKey] {
-        let stored = data.replication.stored
-        let raised: [UInt8] =
-            data.replication.copies == 2 ? (stored == 1 ? [1, 10] : [stored, 10, 1]) : []
-        return (raised + [0]).flatMap { addition in
+        NamesProtection(forData: data.replication).initialSettings.flatMap { setting in
             ["ssd", data.diskType].map {
-                LayoutKey(
-                    collection: bucket.namesCollection,
-                    replication: ReplicaPlacement(stored: stored + addition),
-                    diskType: $0)
+                LayoutKey(collection: bucket.namesCollection, replication: setting, diskType: $0)
             }
         }
     }

@@ -80,8 +80,7 @@ extension MasterShared {
         // One size for all servers keeps their rooms in proportion to their bytes.
         let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
         let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)
-        let needsSlot = !BucketName.holdsNames(plan.layout.collection)
-        let isForBucket = topology.catalog.buckets.owner(of: plan.layout.collection) != nil
+        let needsSlot = ReplicaNeeds.takesSlot(in: plan.layout.collection)
         let candidates = topology.servers.values.map { server in
             var obstacle = failing[server.key]
             if plan.sparesFullDisks, server.isNearlyFull(disk) {
@@ -92,9 +91,10 @@ extension MasterShared {
                 obstacle = "\(server.url) has only \(Quantity.size(space)) free"
             }
             if !needsSlot, server.usableBytes(disk) == 0 { obstacle = server.whyFull(disk) }
-            if isForBucket, !server.supports(.buckets) {
-                obstacle = "\(server.url) runs SeaweedFS or a release without buckets"
-            }
+            obstacle =
+                ReplicaNeeds.objection(
+                    to: server, at: server.url, holding: plan.layout.collection, topology.catalog)
+                ?? obstacle
             let free = obstacle == nil ? server.free(disk, needsSlot: needsSlot) : 0
             let isOut = avoids && server.avoidedUntil != nil
             return PlacementCandidate(

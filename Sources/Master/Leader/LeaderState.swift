@@ -132,6 +132,7 @@ extension MasterConfiguration {
         settings.auditInterval = interval(auditIntervalSeconds)
         settings.encodeAfter = interval(encodeAfterSeconds)
         settings.encodeRatio = encodeRatio
+        settings.defaultReplication = defaultReplication
         return settings
     }
 }

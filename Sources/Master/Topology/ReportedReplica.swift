@@ -1,3 +1,4 @@
+import Cluster
 package import Model
 package import ReplicaControl
 
@@ -11,7 +12,7 @@ package struct ReportedReplica: Equatable {
     var isMarked = false
 
     package var isThin: Bool { status?.base != nil }
-    package var takesSlot: Bool { !isThin && !BucketName.holdsNames(info.collection) }
+    package var takesSlot: Bool { ReplicaNeeds.takesSlot(in: info.collection, isThin: isThin) }
     /// The bytes that the replica takes on its own server.
     var localSize: UInt64 { isThin ? status?.localSize ?? 0 : info.size }
 

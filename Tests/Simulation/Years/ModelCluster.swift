@@ -34,7 +34,9 @@ final class ModelCluster {
     init(_ scenario: Scenario, seed: UInt64, plant: Plant?) {
         servers = scenario.servers.enumerated().map { ModelServer(number: $0, $1, plant: plant) }
         self.plant = plant
-        users = Dictionary(scenario.users.map { ($0.name, $0) }) { $1 }
+        let buckets = scenario.users.compactMap(\.bucket)
+        let all = scenario.users + buckets.map(ModelBuckets.users(ofNames:))
+        users = Dictionary(all.map { ($0.name, $0) }) { $1 }
         configuration.warmUpSeconds = 0
         if !scenario.balances { configuration.balanceIntervalSeconds = 0 }
         master = MasterShared(
@@ -48,6 +50,25 @@ final class ModelCluster {
         for row in master.topology.connectedServers.flatMap(\.directories) {
             commit(.putDirectory(row))
         }
+        guard !buckets.isEmpty else { return }
+        let pattern = scenario.ruleForNames
+        commit(.replaceRule(CollectionRule(name: pattern.name.text), with: pattern))
+        for users in scenario.users { createBucket(for: users) }
+    }
+
+    private func createBucket(for users: Scenario.Users) {
+        guard let bucket = users.bucket else { return }
+        let layouts = BucketDirectory(topology: master.topology, isWarmingUp: false)
+            .layouts(ofNames: bucket, beside: master.topology.uploadLayout(for: users.layout))
+        let created = layouts.first { grow(GrowthPlan(layout: $0, volumes: 1)) > 0 }
+        precondition(created != nil, "bucket \(bucket) cannot be created")
+    }
+
+    /// Adds a collection's replication to its rule.
+    func setReplication(of users: Scenario.Users) {
+        var rule = users.rule
+        rule.replication = users.replication
+        commit(.replaceRule(users.rule, with: rule))
     }
 
     var disks: [ModelDisk] { servers.flatMap(\.disks) }
@@ -237,6 +258,7 @@ final class ModelCluster {
 extension Scenario.Users {
     /// What the collection's clients ask for, which leaves the disk type to the rule.
     var layout: RequestedLayout {
+        if let bucket { return RequestedLayout(bucket: bucket, defaultReplication: .single) }
         guard
             let layout = try? RequestedLayout(
                 collection: name, replication: "\(replication)", ttl: "\(ttl)", diskType: "",

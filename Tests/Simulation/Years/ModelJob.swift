@@ -75,6 +75,8 @@ final class ModelJob {
         case .create(let servers, _, _): try create(on: servers)
         case .copy(let key, let type): try copy(to: cluster.server(key), diskType: type)
         case .moveToDirectory(let old, let new): try move(from: old, to: new)
+        case .reconfigure where job.kind == .replication && cluster.plant == .namesKeepSetting:
+            throw StepError(.refused, "the names keep their setting")
         case .reconfigure(let change): reconfigure(change)
         case .notify(let notices):
             for (directory, notice) in notices {
@@ -155,7 +157,8 @@ final class ModelJob {
     {
         guard let volume,
             let disk = server.disk(
-                ofType: diskType, for: source?.diskBytes ?? 0, needsSlot: source?.isThin != true)
+                ofType: diskType, for: source?.diskBytes ?? 0,
+                needsSlot: source?.isThin != true && !volume.holdsNames)
         else { throw StepError(.failed, "\(server.url) has no room for a replica") }
         let replica = ModelReplica(of: volume, on: disk, openID: cluster.newID())
         disk.replicas[id] = replica
@@ -190,7 +193,8 @@ final class ModelJob {
     private func move(from old: DirectoryID, to new: DirectoryID) throws(StepError) {
         guard let replica = replica(in: old),
             let disk = cluster.disks.first(where: { $0.id == new }),
-            disk.space.usable >= replica.diskBytes, replica.isThin || disk.freeSlots > 0
+            disk.space.usable >= replica.diskBytes,
+            replica.isThin || replica.volume.holdsNames || disk.freeSlots > 0
         else { throw StepError(.failed, "the other disk has no room") }
         replica.disk.replicas[id] = nil
         disk.replicas[id] = replica

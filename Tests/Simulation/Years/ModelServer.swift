@@ -50,7 +50,9 @@ final class ModelDisk {
     }
 
     var takenSlots: Int {
-        replicas.values.count { !$0.isThin } + (shards.count + 3) / 4
+        let namesCount = server.plant == .namesTakeSlots
+        return replicas.values.count { !$0.isThin && (namesCount || !$0.volume.holdsNames) }
+            + (shards.count + 3) / 4
     }
 
     var freeSlots: Int {
@@ -63,7 +65,7 @@ final class ModelDisk {
         case .automatic:
             let limit = Scenario.volumeSizeLimit
             let claimed = replicas.values.reduce(0) {
-                $0 + ($1.isThin ? 0 : limit - min(limit, $1.size))
+                $0 + ($1.isThin || $1.volume.holdsNames ? 0 : limit - min(limit, $1.size))
             }
             return max(Int((usable - min(usable, claimed)) / limit), spare)
         }

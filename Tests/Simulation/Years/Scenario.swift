@@ -47,6 +47,7 @@ struct Scenario {
         var rule: CollectionRule
 
         var ttl: TimeToLive { end == .volumeTTL ? TimeToLive(minutes: lifetime / 60) : .none }
+        var bucket: BucketName? { BucketName(dataCollection: name) }
         var isSlow: Bool { filesPerSecond * Double(day) <= 1 }
     }
 
@@ -94,6 +95,37 @@ struct Scenario {
                 (rule.encodeAfterSeconds ?? rule.moveAfterSeconds ?? 20 * stepSeconds) + 5
                 * stepSeconds
         }
+    }
+
+    /// Turns every other collection into a bucket, whose rule lacks its replication at first.
+    mutating func addBuckets() {
+        for (index, old) in users.enumerated() where index.isMultiple(of: 2) {
+            let name = "s3_bucket\(index)"
+            var rule = CollectionRule(name: name)
+            for field in CollectionRule.Field.allCases {
+                if let value = old.rule[field] { try? rule.set(field, to: value) }
+            }
+            // The TTL must have no effect, and lifecycle rules delete the objects instead.
+            rule.ttl = TimeToLive(minutes: old.lifetime / 60)
+            // Smaller objects would be far more than the ten million that a bucket is tested with.
+            let fileSize = max(old.fileSize, 256 << 10)
+            users[index] = Users(
+                name: name, replication: old.replication,
+                end: [.volumeTTL, .fileTTL].contains(old.end) ? .byAge : old.end,
+                lifetime: old.lifetime, fileSize: fileSize,
+                filesPerSecond: old.filesPerSecond * Double(old.fileSize) / Double(fileSize),
+                burstChance: old.burstChance, rule: rule)
+        }
+    }
+
+    /// A pattern that would do everything to the names of buckets, if rules applied to them.
+    var ruleForNames: CollectionRule {
+        var rule = CollectionRule(name: "s3*")
+        rule.quotaBytes = 1
+        rule.encodeAfter = .seconds(1)
+        rule.shards = ShardRatio(data: 4, parity: 2)
+        rule.tierAfterSeconds = stepSeconds
+        return rule
     }
 
     /// Returns the bytes that the disks of a type hold, apart from the room to vacuum.

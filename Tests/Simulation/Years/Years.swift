@@ -21,6 +21,10 @@ enum Plant: CaseIterable {
     case oneDateForAllDeletes
     /// Servers do not report the size of each disk, so jobs stop only at `-minFreeSpace`.
     case diskSizeUnknown
+    /// The names of a bucket keep the replication with which they were created.
+    case namesKeepSetting
+    /// Servers count a slot for the names of a bucket.
+    case namesTakeSlots
 
     var invariants: [Violation.Invariant] {
         switch self {
@@ -31,6 +35,8 @@ enum Plant: CaseIterable {
         case .deletesUndated: [.undo]
         case .oneDateForAllDeletes: [.reclaiming, .tiering]
         case .diskSizeUnknown: [.headroom]
+        case .namesKeepSetting: [.protection]
+        case .namesTakeSlots: [.exemption]
         }
     }
 }
@@ -55,6 +61,11 @@ struct Violation: Error, CustomStringConvertible {
         /// No automatic job takes a disk to a level at which status complains, except to restore
         /// protection.
         case headroom
+        /// A bucket's names are never encoded, tiered or expired, and use no slot or quota.
+        case exemption
+        /// Where servers have room, a bucket's names have as many replicas as any of its data, and
+        /// three if that is replicated, encoded or tiered.
+        case protection
     }
 
     let invariant: Invariant
@@ -85,6 +96,8 @@ final class Years {
     /// The Unix second in which the last round of jobs began.
     private var passedAt: UInt64 = 0
 
+    private var buckets: ModelBuckets { ModelBuckets(cluster: cluster) }
+
     /// The collection that fills the cluster in the end.
     private static let filler = Scenario.Users(
         name: "filler", replication: ReplicaPlacement(stored: 1), end: .never, lifetime: 0,
@@ -94,6 +107,7 @@ final class Years {
         random = SeededGenerator(seed: seed)
         var drawn = Scenario(&random, duration: duration, steps: steps)
         if seed.isMultiple(of: 7) { drawn.addTier() }
+        if seed.isMultiple(of: 3) { drawn.addBuckets() }
         scenario = drawn
         var withFiller = scenario
         withFiller.users.append(Self.filler)
@@ -106,6 +120,10 @@ final class Years {
             try pass(scenario.stepSeconds)
             try checkTiered()
             try checkVacuumed()
+            try buckets.check(scenario)
+            for users in scenario.users where users.bucket != nil && step == scenario.steps / 10 {
+                cluster.setReplication(of: users)
+            }
             if Int.random(in: 0..<25, using: &random) == 0 { cluster.elect() }
             for number in scenario.users.indices { try upload(for: number) }
             // The first half of a run is long enough for every lifetime and age to have passed.
@@ -122,8 +140,9 @@ final class Years {
 
     /// Deletes half of the newest volume's files, and lets a day with elections and a balance pass.
     private func deleteByMistake() throws(Violation) {
-        cluster.sortedVolumes.last { $0.liveFiles > 0 }?.delete(
+        cluster.sortedVolumes.last { $0.liveFiles > 0 && !$0.holdsNames }?.delete(
             share: 0.5, now: cluster.now, &random)
+        buckets.follow(over: 0, &random)
         for seconds in [900, day - 3600, 3600] {
             cluster.elect()
             cluster.withScheduler { scheduler, _, _ in scheduler.requestBalance() }
@@ -147,6 +166,8 @@ final class Years {
             }
         }
         cluster.pass(seconds)
+        buckets.follow(over: seconds, &random)
+        cluster.sendHeartbeats()
         cluster.settle()
         if let violation = cluster.watch.violation { throw violation }
         if cluster.master.leader?.scheduler.earlyMoves.servers.isEmpty == false {
@@ -179,6 +200,10 @@ final class Years {
                 }
                 try checkIsOpen(volume)
                 let stored = min(batch, filesUntilHeartbeat(in: volume))
+                if let names = buckets.names(of: users) {
+                    guard try waitUntilWritable(names, of: users) else { return false }
+                    names.add(stored, now: cluster.now)
+                }
                 volume.add(stored, now: cluster.now)
                 left -= stored
                 cluster.sendHeartbeats()
@@ -203,6 +228,21 @@ final class Years {
             }
         }
         return true
+    }
+
+    /// Returns whether a bucket's names take writes, or throws if their disks alone stop its uploads.
+    private func waitUntilWritable(_ names: ModelVolume, of users: Scenario.Users) throws(Violation)
+        -> Bool
+    {
+        // The model's leader has had no tick since the uploads of this step began.
+        if !names.takesWrites { cluster.settle() }
+        guard !names.takesWrites else { return true }
+        cluster.events["refusals for the room of names", default: 0] += 1
+        guard let (type, share) = diskTypeWithRoom(for: users) else { return false }
+        throw Violation(
+            invariant: .room,
+            text: "the names of \(users.name) are refused with \(Int(share * 100)) % of the "
+                + "\(DiskTypeName.shown(type)) space alive\n\(cluster.summary)")
     }
 
     /// Returns how many files a volume takes before the leader learns that it or a disk is full.
@@ -380,7 +420,9 @@ final class Years {
         cluster.settle()
         try fill()
         // The operator deletes old files if there are enough of them, which may all be encoded.
-        let volumes = cluster.sortedVolumes.filter { $0.replicas[0].disk.hardware.type == "" }
+        let volumes = cluster.sortedVolumes.filter {
+            $0.replicas[0].disk.hardware.type == "" && !$0.holdsNames
+        }
         let groups = [
             volumes.filter { $0.replicas[0].isThin },
             volumes.filter { $0.users.name != Self.filler.name }, volumes,
@@ -392,6 +434,7 @@ final class Years {
                 for volume in group { volume.delete(share: share, now: cluster.now, &random) }
             }
         }
+        buckets.follow(over: 0, &random)
         // A vacuum that finds no room at first has to wait for the next round.
         for _ in 0..<2 { try pass(900) }
         guard try upload(1024, for: Self.filler, otherwise: .recovery) else { return }

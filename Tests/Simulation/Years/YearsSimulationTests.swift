@@ -59,7 +59,7 @@ import Testing
     @Test func yearsHold() {
         let first = Self.number("YEARS_SEED") ?? 1
         let outcome = Self.run(
-            first..<first + (Self.number("YEARS_COUNT") ?? 2),
+            first..<first + (Self.number("YEARS_COUNT") ?? 3),
             failureLimit: Int(Self.number("YEARS_FAILURES") ?? 1))
         let events = outcome.events.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" }
         print("\(outcome.seeds) seeds from \(first): \(events.joined(separator: ", "))")
@@ -72,7 +72,7 @@ import Testing
         #expect((outcome.seedsLackingSlots + outcome.seedsLackingBalance) * 10 <= outcome.seeds)
         for event in [
             "migrate", "encode", "tier", "vacuum", "balance", "fallbacks", "steps with early moves",
-            "recoveries",
+            "recoveries", "replication", "checks of replicated names",
         ] {
             #expect(outcome.events[event] != nil, "no seed had \(event)")
         }
@@ -82,7 +82,7 @@ import Testing
     @Test(arguments: [
         (Plant.firstFileForgotten, 2), (.expiredFilesCount, 4), (.noFallbacks, 38),
         (.reserveForReplicasOnly, 13), (.deletesUndated, 1), (.oneDateForAllDeletes, 2),
-        (.diskSizeUnknown, 10),
+        (.diskSizeUnknown, 10), (.namesKeepSetting, 3), (.namesTakeSlots, 3),
     ])
     func plantedBugsAreCaught(_ plant: Plant, seed: Int) throws {
         let violation = try #require(Years(seed: UInt64(seed), plant: plant).violation())

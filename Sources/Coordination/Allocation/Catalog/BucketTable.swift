@@ -1,12 +1,28 @@
 package import Model
+import ReplicaControl
 
 /// The catalog's volumes by bucket, which is derived from its rows and not stored.
 package struct BucketTable: Sendable, Hashable {
+    /// How a data volume is stored, as far as that matters for the names.
+    package struct DataForm: Sendable, Hashable {
+        package let replication: ReplicaPlacement
+        package let diskType: String
+        package let isTiered: Bool
+
+        fileprivate init(_ row: VolumeRow) {
+            replication = row.replication
+            diskType = row.diskType
+            isTiered = row.encodings.listed.contains { $0.isReady && $0.encoding.kind == .objects }
+        }
+    }
+
     /// The volumes, other than deleted ones, in the two collections that a bucket's name implies.
     package struct Volumes: Sendable, Hashable {
         package fileprivate(set) var names: Set<VolumeID> = []
         /// Without a names volume, these may be those of an ordinary collection.
         package fileprivate(set) var data: Set<VolumeID> = []
+        /// The number of ``data`` volumes of each form, so that nobody has to read all their rows.
+        package fileprivate(set) var dataForms: [DataForm: Int] = [:]
     }
 
     private var volumes: [BucketName: Volumes] = [:]
@@ -25,20 +41,24 @@ package struct BucketTable: Sendable, Hashable {
     }
 
     mutating func replace(_ old: VolumeRow?, with new: VolumeRow?) {
-        let before = old?.stage == .deleted ? nil : old
-        let after = new?.stage == .deleted ? nil : new
-        guard before?.collection != after?.collection else { return }
-        if let before { change(in: before.collection) { $0.remove(before.id) } }
-        if let after { change(in: after.collection) { $0.insert(after.id) } }
+        if let old { count(old, by: -1) }
+        if let new { count(new, by: 1) }
     }
 
-    private mutating func change(in collection: String, _ body: (inout Set<VolumeID>) -> Void) {
-        guard let bucket = BucketName(collection: collection) else { return }
-        if collection == bucket.dataCollection {
-            body(&volumes[bucket, default: Volumes()].data)
-        } else {
-            body(&volumes[bucket, default: Volumes()].names)
+    private mutating func count(_ row: VolumeRow, by step: Int) {
+        guard row.stage != .deleted, let bucket = BucketName(collection: row.collection) else {
+            return
         }
-        if volumes[bucket] == Volumes() { volumes[bucket] = nil }
+        // The entry leaves the table meanwhile, or each change would copy its sets.
+        var entry = volumes.removeValue(forKey: bucket) ?? Volumes()
+        if row.collection == bucket.dataCollection {
+            if step > 0 { entry.data.insert(row.id) } else { entry.data.remove(row.id) }
+            let form = DataForm(row)
+            let count = entry.dataForms[form, default: 0] + step
+            entry.dataForms[form] = count > 0 ? count : nil
+        } else {
+            if step > 0 { entry.names.insert(row.id) } else { entry.names.remove(row.id) }
+        }
+        if entry != Volumes() { volumes[bucket] = entry }
     }
 }

@@ -10,6 +10,19 @@ struct PlannedWork {
     let set: ReplicaSet
     let note: VolumeSchedulingState?
     let job: Job?
+    let catalog: Catalog
+
+    /// The number of members with which a volume that is getting more is as safe as it must be.
+    private var sufficientCopies: Int {
+        let set = self.set
+        guard set.row.isResizing else { return set.wanted }
+        if let bucket = BucketName(namesCollection: set.row.collection) {
+            let need = NamesProtection(of: bucket, in: catalog, defaultReplication: .single)
+            return min(need.storedCopies, set.wanted)
+        }
+        let addsThinReplicas = set.isEncoded && !set.isTiered
+        return (addsThinReplicas ? set.row.encodings.plainReplication?.copies : nil) ?? set.wanted
+    }
 
     func explains(_ issue: VolumeIssue) -> Bool {
         guard set.awaited.allSatisfy({ $0.directory == switchedReplica?.formerDirectory }) else {
@@ -22,9 +35,7 @@ struct PlannedWork {
         case .unreplicatedChanges: return replica?.status.map { note?.isOutdated($0) } == true
         case .onlyStale: return switchedReplica != nil
         case .underReplicated:
-            let count = set.members.count + (switchedReplica == nil ? 0 : 1)
-            let addsThinReplicas = set.isEncoded && !set.isTiered && set.row.isResizing
-            return count >= (addsThinReplicas ? plain.copies : set.wanted)
+            return set.members.count + (switchedReplica == nil ? 0 : 1) >= sufficientCopies
         case .encoding, .underProtected: return true
         case .misplaced: return set.protection.survivesLoss(of: FailureDomain(plain))
         case .uncompared:

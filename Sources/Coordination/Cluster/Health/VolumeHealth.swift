@@ -25,7 +25,7 @@ package struct VolumeHealth: Sendable {
         guard !issues.isEmpty, scheduler.plannedWork.contains(set.id),
             conditions.lockHolder == nil || job?.yieldsToTools == false
         else { return }
-        let work = PlannedWork(set: set, note: note, job: job)
+        let work = PlannedWork(set: set, note: note, job: job, catalog: map.catalog)
         isInTransition = issues.contains(where: work.explains)
         issues.removeAll(where: work.explains)
     }

@@ -11,6 +11,8 @@ struct MigrationPlanner<Map: ClusterMap> {
     /// The volume, with the new disk type as its ``ReplicaSet/diskType``.
     let set: ReplicaSet
 
+    private var takesSlot: Bool { self.set.takesSlot(isThin: false) }
+
     func nextMove() throws(Obstacle) -> Job {
         try planner.checkMovable(set)
         let failed = planner.scheduler.notes[set.id]?.failedTargets.last
@@ -65,7 +67,9 @@ struct MigrationPlanner<Map: ClusterMap> {
             planner.move(.migrate, set.replaced(by: $0, among: leaving), of: set, to: $0)
         }
         var job = (remote + local)[0]
-        job.claims = (remote + local).flatMap(\.claims).map { $0.reserving(for: set.id) }
+        job.claims = (remote + local).flatMap(\.claims).map {
+            $0.reserving(for: set.id, withSlot: takesSlot)
+        }
         return job
     }
 
@@ -103,6 +107,7 @@ struct MigrationPlanner<Map: ClusterMap> {
             return "\(server.url) runs a release that cannot move between its disks: upgrade it"
         }
         guard !planner.map.isDrained(server) else { return "\(server.url) is being drained" }
-        return planner.room(on: server, for: set).shortage(of: member.movedSize, needsSlot: true)
+        return planner.room(on: server, for: set).shortage(
+            of: member.movedSize, needsSlot: takesSlot)
     }
 }

@@ -50,7 +50,7 @@ struct RewritePlanner<Map: ClusterMap> {
         }
         var sites =
             (isTemporary ? own.freeBytes : own.usableBytes) > bytes ? [home(of: member)] : []
-        let other = room.roomiest(needsSlot: member.base == nil) {
+        let other = room.roomiest(needsSlot: set.takesSlot(isThin: member.base != nil)) {
             $0.space.fileSystem != own.fileSystem
         }
         if let other, other.space.usableBytes > bytes + member.movedSize,

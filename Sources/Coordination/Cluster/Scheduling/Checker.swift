@@ -92,7 +92,8 @@ struct Checker<Map: ClusterMap> {
             return job
         }
         do throws(Obstacle) {
-            return try relocation() ?? lifeCycle.nextJob(&note)
+            return try relocation() ?? NamesPlanner(planner: planner, set: set)?.nextJob(&note)
+                ?? lifeCycle.nextJob(&note)
         } catch {
             add(error)
             return nil

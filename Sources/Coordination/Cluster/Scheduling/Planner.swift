@@ -332,8 +332,10 @@ final class Planner<Map: ClusterMap> {
         do {
             return try drainToOtherServer(member, of: set)
         } catch {
-            guard let local else { throw error }
-            return local
+            guard let job = local ?? NamesPlanner(planner: self, set: set)?.retreat() else {
+                throw error
+            }
+            return job
         }
     }
 
@@ -439,7 +441,8 @@ final class Planner<Map: ClusterMap> {
     /// Plans to move a member to the roomiest disk of its server, if that has room for it.
     func moveWithinServer(_ kind: Job.Kind, _ member: ObservedReplica, of set: ReplicaSet) -> Job? {
         guard canMoveWithinServer(member, of: set),
-            let disk = room(on: member.server, for: set).roomiest(needsSlot: member.base == nil),
+            let disk = room(on: member.server, for: set).roomiest(
+                needsSlot: set.takesSlot(isThin: member.base != nil)),
             let directory = disk.directory, disk.space.usableBytes > member.movedSize
         else { return nil }
         return move(kind, member, of: set, toDirectory: directory)

@@ -92,7 +92,10 @@ struct RequestPlanner<Map: ClusterMap> {
             return try remove(from: server, of: set, rule, isTool: isTool)
         case .accept(let server): return try accept(server, in: set)
         case .move(let source, let target): return try move(set, from: source, to: target)
-        case .setReplication(let replication): return try change(set, to: replication)
+        case .setReplication(let replication):
+            // One setting may be asked of many volumes, so names keep what they need, and do not fail.
+            let names = NamesPlanner(planner: planner, set: set)
+            return try change(set, to: names?.raised(replication) ?? replication)
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
         case .changeDiskType(let type):

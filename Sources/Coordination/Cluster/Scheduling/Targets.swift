@@ -146,10 +146,10 @@ struct Targets<Map: ClusterMap> {
         if server.isSilent { return "\(url) is not responding" }
         if planner.map.isDrained(server) { return "\(url) is being drained" }
         if !server.supports(.shards), set.isEncoded { return server.lacksErasureCoding }
-        if !server.supports(.buckets),
-            planner.map.catalog.buckets.owner(of: set.row.collection) != nil
+        if let objection = ReplicaNeeds.objection(
+            to: server, at: url, holding: set.row.collection, planner.map.catalog)
         {
-            return "\(url) runs SeaweedFS or a release without buckets"
+            return objection
         }
         if !server.hasObjectStore, set.isTiered { return server.lacksObjectStore }
         if let member = set.members.first(where: { server.failsWith($0.server) }) {
@@ -168,10 +168,9 @@ struct Targets<Map: ClusterMap> {
         }
         let capacity = planner.map.capacity(of: server.key, diskType: type)
         let incoming = incoming(server.key, type)
-        // A thin replica takes no slot.
         let isThin = asThin || set.isThin
         let bytes = set.copySize(isThin: isThin)
-        let needsSlot = !isThin && !set.holdsNames
+        let needsSlot = set.takesSlot(isThin: isThin)
         guard !capacity.isClosed, !needsSlot || capacity.freeVolumes > incoming.count else {
             guard server.diskTypes.contains(type) else { return server.lacksDisk(type) }
             let shortage =

@@ -84,7 +84,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
         let blocking = set.leftovers.first { replica in
             let room = planner.room(on: replica.server, for: set)
             let hasRoom =
-                room.shortage(of: set.copySize(), needsSlot: !set.isThin && !set.holdsNames) == nil
+                room.shortage(of: set.copySize(), needsSlot: set.takesSlot(isThin: set.isThin))
+                == nil
             let hasShrunk = set.replicaSize < replica.localSize / 10 * 9
             return replica.isUnwritable && canDelete(replica) && (hasRoom || hasShrunk)
         }
