@@ -145,7 +145,8 @@ extension VolumeAdmin {
 
         /// Returns the named ids, or else those of the selected volumes that need the job.
         private func ids() throws -> [VolumeID] {
-            let selected = try selection.ids(admin.masters, includingUnconverted: true)
+            let selected = try selection.ids(
+                admin.masters, includingUnconverted: true, includingNames: false)
             let isNamed = try selection.namesIDs()
             return try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await kind == .tier ? cluster.requireTiering() : cluster.requireErasureCoding()

@@ -65,7 +65,7 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let ids = try selection.ids(admin.masters)
+            let ids = try selection.ids(admin.masters, includingNames: false)
             let node = node
             let format = admin.format
             let isDeleted = isDeleted

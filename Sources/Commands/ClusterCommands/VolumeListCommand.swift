@@ -74,7 +74,7 @@ enum VolumeAdmin {
             let ids = try numbers.ids()
             let inventory = try AdminSession.with(admin.masters) {
                 cluster async throws(CommandFailure) in
-                try await cluster.inventory(collection: collection, ids)
+                try await cluster.inventory(includingNamesOf: collection, ids)
             }
             guard ![.encoded, .tiered].contains(state) || !inventory.hidesShards else {
                 throw AdminSession.disabledHTTP

@@ -42,7 +42,7 @@ extension VolumeAdmin {
         }
 
         func preview(_ preview: Preview) throws {
-            let ids = try selection.ids(admin.masters)
+            let ids = try selection.ids(admin.masters, includingNames: false)
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
                 for volume in try await cluster.volumes(named: ids, includingLost: true) {
@@ -60,7 +60,7 @@ extension VolumeAdmin {
         }
 
         func run() throws {
-            let ids = try selection.ids(admin.masters)
+            let ids = try selection.ids(admin.masters, includingNames: false)
             let isReadOnly = isReadOnly
             let node = node
             let outcomes = Outcomes(admin.format)

@@ -15,7 +15,10 @@ extension VolumeAdmin.Replication {
             try await cluster.accept(id)
         }
         // Only the leader can tell which thin replicas may go, because that depends on the shards.
-        let isLowering = before.members.count > replication.copies && before.ratio == nil
+        // The same holds for names, which depend on their bucket's data.
+        let isLowering =
+            before.members.count > replication.copies && before.ratio == nil
+            && !BucketName.holdsNames(before.collection)
         var isChosen = isLowering && !before.isInSync
         if isChosen { try await removeSurplus(of: id, for: replication, isConfirmed, cluster) }
         while true {
@@ -39,7 +42,9 @@ extension VolumeAdmin.Replication {
                 "replication \(after.replication) is set, but the replica on "
                     + "\(after.missing.map(\.node).listed()) is not connected: see `weed status`")
         }
-        return text(before, after)
+        let isRaised =
+            BucketName.holdsNames(after.collection) && after.replication != "\(replication)"
+        return text(before, after) + (isRaised ? "; the names of its bucket need that" : "")
     }
 
     /// Returns whether the change has to give up missing members first, and throws if it may not.

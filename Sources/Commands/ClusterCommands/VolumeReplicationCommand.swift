@@ -78,12 +78,15 @@ extension VolumeAdmin {
                     let old = (volume.entry?.info ?? volume.info).replication
                     let added = wanted.copies - volume.replicas.count
                     guard old != wanted || added != 0 else { continue }
+                    let remark =
+                        volume.holdsNames ? ", unless its bucket's names need more replicas" : ""
                     await preview.ask(volume: volume.id) {
                         let count = Quantity.count(abs(added), "replica")
                         let line =
                             "replication would change from \(old) to \(wanted)"
                             + (added == 0
                                 ? "" : ", with \(count) to \(added > 0 ? "create" : "delete")")
+                            + remark
                         let row = volume.entry ?? volume.encoded
                         let givesUp = try row.map {
                             try Replication.givesUpMembers(of: $0, for: wanted, isConfirmed)
@@ -114,7 +117,8 @@ extension VolumeAdmin {
             guard ids.isEmpty else {
                 return try await cluster.volumes(named: ids, includingLost: true)
             }
-            let inventory = try await cluster.inventory(collection: collection, isExhaustive: true)
+            let inventory = try await cluster.inventory(
+                includingNamesOf: collection, isExhaustive: true)
             Omissions.note(inventory.gap)
             Omissions.note(unconverted: inventory.unconverted)
             let volumes = inventory.all
@@ -142,13 +146,16 @@ extension VolumeAdmin {
                 let volumes = try await self.volumes(ids, cluster)
                 if try await cluster.hasJobs() {
                     try await cluster.checkUnlocked()
-                    return await outcomes.record(
-                        jobs: "replication", of: volumes.map(\.id), cluster
-                    ) {
-                        id async throws(CommandFailure) in
-                        try await Replication.submit(
-                            wanted, of: id, isConfirmed: isConfirmed, cluster)
+                    // Names come last, because the leader keeps them as strong as their data.
+                    for group in [volumes.filter { !$0.holdsNames }, volumes.filter(\.holdsNames)]
+                    where !group.isEmpty {
+                        await outcomes.record(jobs: "replication", of: group.map(\.id), cluster) {
+                            id async throws(CommandFailure) in
+                            try await Replication.submit(
+                                wanted, of: id, isConfirmed: isConfirmed, cluster)
+                        }
                     }
+                    return
                 }
                 try await cluster.exclusively("weed volume replication") {
                     for volume in volumes {
@@ -274,4 +281,8 @@ extension VolumeAdmin {
             return found
         }
     }
+}
+
+extension ListedVolume {
+    fileprivate var holdsNames: Bool { BucketName.holdsNames((entry?.info ?? info).collection) }
 }

@@ -53,7 +53,7 @@ extension VolumeAdmin {
                 return named
             }
             let found = try await cluster.inventory(
-                collection: collection.isEmpty ? nil : collection)
+                includingNamesOf: collection.isEmpty ? nil : collection)
             Omissions.noteUnavailable(in: found)
             Omissions.note(unconverted: found.unconverted)
             return found.volumes.filter { !$0.replicas.isEmpty }
@@ -63,8 +63,11 @@ extension VolumeAdmin {
             let ids = try numbers.ids()
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
+                let names = BucketName(dataCollection: collection)?.namesCollection
                 for volume in try await volumes(ids, cluster)
-                where collection.isEmpty || collection.isExactly(volume.info.collection) {
+                where collection.isEmpty || collection.isExactly(volume.info.collection)
+                    || names == volume.info.collection
+                {
                     await preview.ask(volume: volume.id) {
                         // The leader's figures can lack the latest deletes, so the servers are asked.
                         var ratio = 0.0
@@ -151,7 +154,7 @@ extension VolumeAdmin {
                 }
             }
             let wanted = collection.isEmpty ? nil : collection
-            var after = try await cluster.inventory(collection: wanted, ids).volumes
+            var after = try await cluster.inventory(includingNamesOf: wanted, ids).volumes
             let deadline = ContinuousClock.now + (hasJobs ? .zero : Vacuum.heartbeatTimeout)
             while after.contains(where: { $0.info.garbageRatio > garbage }), .now < deadline {
                 try? await Task.sleep(for: .milliseconds(500))

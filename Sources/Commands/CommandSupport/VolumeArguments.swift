@@ -111,13 +111,18 @@ package struct ClusterVolumes: Sendable {
     /// Returns the selected ids, which are empty only if nothing is selected.
     ///
     /// A collection's volumes in SeaweedFS's shards become ``Omissions``, unless they are
-    /// named or `includingUnconverted` is set.
-    package func ids(_ masters: MasterList, includingUnconverted: Bool = false) throws -> [VolumeID]
-    {
+    /// named or `includingUnconverted` is set. The collection of a bucket's data selects its names
+    /// too, unless `includingNames` is off.
+    package func ids(
+        _ masters: MasterList, includingUnconverted: Bool = false, includingNames: Bool = true
+    ) throws -> [VolumeID] {
         let named = try numbers.ids()
         guard let collection else { return named }
         let inventory = try AdminSession.with(masters) { cluster async throws(CommandFailure) in
-            try await cluster.inventory(collection: collection, named, isExhaustive: true)
+            includingNames
+                ? try await cluster.inventory(
+                    includingNamesOf: collection, named, isExhaustive: true)
+                : try await cluster.inventory(collection: collection, named, isExhaustive: true)
         }
         if let gap = inventory.undescribed { throw CommandFailure(gap) }
         let skipped = includingUnconverted || !named.isEmpty ? [] : inventory.unconverted

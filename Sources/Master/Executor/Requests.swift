@@ -20,7 +20,7 @@ extension MasterCore {
     }
 
     /// Compacts the volumes whose garbage ratio exceeds `threshold`, optionally only one volume or
-    /// collection.
+    /// collection; a bucket's data brings its names along.
     ///
     /// Returns an error message if any volumes were skipped.
     package func vacuum(threshold: Double, volume: VolumeID? = nil, collection: String? = nil) async
@@ -31,9 +31,12 @@ extension MasterCore {
         }
         let ids = await ListingExecutor.run { [self] in
             let topology = topology
-            return
-                (collection.map { topology.volumes(ofCollection: $0) }
-                ?? topology.volumes.keys).filter { volume == nil || $0 == volume }
+            let names = collection.flatMap(BucketName.init(dataCollection:))?.namesCollection
+            let selected = [collection, names].compactMap(\.self)
+            let ids =
+                collection == nil
+                ? topology.volumes.keys : selected.flatMap(topology.volumes(ofCollection:))
+            return ids.filter { volume == nil || $0 == volume }
         }
         let busy = await executor.vacuum(ids, threshold: threshold).busy
         guard !busy.isEmpty else { return nil }

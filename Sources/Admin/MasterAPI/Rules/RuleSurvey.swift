@@ -56,9 +56,23 @@ struct RuleSurvey {
 
     /// Returns a warning if volumes are less protected than the author of a rule may expect.
     func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
-        let all = [replicationWarning(rule), encodingWarning(rule, defaultReplication)].compactMap(
-            \.self)
+        let all = [
+            bucketWarning(rule), replicationWarning(rule),
+            encodingWarning(rule, defaultReplication),
+        ].compactMap(\.self)
         return all.isEmpty ? nil : all.joined(separator: "; ")
+    }
+
+    /// Returns a warning about a rule, or a field, that has no effect on a bucket.
+    private func bucketWarning(_ rule: CollectionRule) -> String? {
+        guard !rule.isEmpty, let bucket = view.topology.catalog.buckets.owner(of: rule.name.text)
+        else { return nil }
+        guard rule.name.text == bucket.dataCollection else {
+            return "no rule applies to the names of bucket \(bucket), which follow its data in "
+                + bucket.dataCollection
+        }
+        return rule.ttl == nil
+            ? nil : "the TTL does not apply to bucket \(bucket): give it an S3 lifecycle rule"
     }
 
     /// Returns the layouts with unencoded volumes to which a rule applies.
