@@ -174,7 +174,12 @@ let package = Package(
                 "BucketMessages", "Bytes", "Digests", "LMDB", "Locks", "Model", "Needles",
                 "Platform", "ReplicaControl", "Replication",
             ]),
-        library("Coordination/Mirror", ["Locks", "Model", "ReplicaControl", "Replication"]),
+        library(
+            "Coordination/Mirror",
+            [
+                "BucketMessages", "Bytes", "Locks", "Model", "Needles", "ReplicaControl",
+                "Replication",
+            ]),
         library(
             "Coordination/Cluster", ["Allocation", "Locks", "Model", "Platform", "ReplicaControl"]),
         library(

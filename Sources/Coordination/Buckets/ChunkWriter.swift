@@ -73,6 +73,7 @@ struct ChunkWriter {
             }
         }
         new.extents = exchange(&unused, with: [])
+        if current != nil, let tag = new.repairTag { new.tag = tag }
         let isInstalled = try await bucket.records.swap(
             RecordKey.object(old.name), from: current, to: new)
         unused = isInstalled ? current?.extents ?? [] : new.extents

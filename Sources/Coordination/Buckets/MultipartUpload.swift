@@ -175,7 +175,9 @@ package struct MultipartUpload: Sendable {
     private func cleanUp(_ closed: NameRecord?, keeping used: [Extent]) {
         bucket.cache.cleanUp(in: bucket.environment) {
             let parts = try await storedParts()
-            bucket.free(parts.flatMap(\.record.allExtents), except: used)
+            // A takeover or a restore can revive an upload whose chunks an object has already.
+            let kept = used.isEmpty ? try await bucket.records.read(object.key)?.extents : used
+            bucket.free(parts.flatMap(\.record.allExtents), except: kept ?? [])
             for batch in parts.batches(of: Self.removalWindow) {
                 try await withThrowingTaskGroup { group in
                     for part in batch {

@@ -75,6 +75,8 @@ final class SiteView: Sendable {
         var overview = SiteOverview()
         var cursor = ChangeCursor()
         var rows: [VolumeID: CatalogEntry] = [:]
+        /// The volumes that have been seen in each collection of a bucket.
+        var bucketVolumes: [String: Set<VolumeID>] = [:]
         /// The connected volume servers, by numbers that this view assigns.
         var servers: [Int: Server] = [:]
         var replicas: [VolumeID: [(server: Int, entry: ReplicaEntry)]] = [:]
@@ -119,8 +121,12 @@ final class SiteView: Sendable {
                 // A new leader has another log, and sends all rows again.
                 if page.cursor.log != state.cursor.log {
                     state.changed.formUnion(exchange(&state.rows, with: [:]).keys)
+                    state.bucketVolumes = [:]
                 }
                 for row in page.entries { state.rows[row.volume] = row }
+                for row in page.entries where BucketName(collection: row.collection) != nil {
+                    state.bucketVolumes[row.collection, default: []].insert(row.volume)
+                }
                 for id in page.removed { state.rows[id] = nil }
                 state.changed.formUnion(page.entries.map(\.volume) + page.removed)
                 state.changed.formUnion(
@@ -202,6 +208,33 @@ final class SiteView: Sendable {
 
     var volumes: Set<VolumeID> { state.withLock { Set($0.rows.keys).union($0.replicas.keys) } }
 
+    func row(of id: VolumeID) -> CatalogEntry? { state.withLock { $0.rows[id] } }
+
+    /// Returns the rows, other than deleted ones, in one of a bucket's two collections.
+    func liveVolumes(inBucket collection: String) -> [CatalogEntry] {
+        state.withLock { state in
+            (state.bucketVolumes[collection] ?? []).sorted().compactMap { state.rows[$0] }
+                .filter { $0.condition != .deleted && $0.collection == collection }
+        }
+    }
+
+    /// The buckets that have a names volume, sorted.
+    var buckets: [BucketName] {
+        state.withLock { $0.bucketVolumes.keys.compactMap(BucketName.init(namesCollection:)) }
+            .filter { !liveVolumes(inBucket: $0.namesCollection).isEmpty }.sorted()
+    }
+
+    /// Returns the least damaged member of a volume, or throws if there is none.
+    func replica(of id: VolumeID) throws(StepError) -> SiteReplica {
+        switch holding(of: id, ignoringCopies: true) {
+        case .open(_, let replicas): return replicas[0]
+        case .unavailable(_, let reason):
+            throw StepError(.failed, "on \(site.name), volume \(id) \(reason)")
+        case .missing, .deleted:
+            throw StepError(.refused, "\(site.name) lacks volume \(id): resolve that one too")
+        }
+    }
+
     /// Returns the volumes whose holdings may have changed since the last call.
     func takeChanged() -> Set<VolumeID> { state.withLock { exchange(&$0.changed, with: []) } }
 
@@ -232,6 +265,8 @@ final class SiteView: Sendable {
             switch holding(of: id, ignoringCopies: true) {
             case .missing, .deleted: break
             case .unavailable: return nil
+            // The keys of names are hashes, which say nothing about the age of a file.
+            case .open(let row, _) where BucketName.holdsNames(row.collection): break
             case .open(_, let replicas):
                 for replica in replicas {
                     guard let key = replica.entry.maxKey else { return nil }

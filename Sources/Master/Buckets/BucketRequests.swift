@@ -93,18 +93,21 @@ struct BucketRequests {
         RequestedLayout(bucket: bucket, defaultReplication: core.configuration.defaultReplication)
     }
 
+    /// Returns the best plan for a names volume that the servers allow.
+    func planForNames(of bucket: BucketName) -> GrowthPlan {
+        let plans = BucketDirectory(topology: core.topology, isWarmingUp: false)
+            .layouts(ofNames: bucket, beside: core.layout(for: dataLayout(of: bucket)))
+            .map { GrowthPlan(layout: $0, volumes: 1) }
+        // The last plan is that of the data, whose failure explains the most.
+        return plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
+    }
+
     private func create(_ bucket: BucketName, isPreview: Bool) async throws -> LeaderReply {
         guard try read({ try $0.needsCreation(bucket) }) else {
             return try read { try $0.find(bucket) }
         }
         try await exclusively(bucket) {
-            let data = core.layout(for: dataLayout(of: bucket))
-            let plans = try read { $0.layouts(ofNames: bucket, beside: data) }.map {
-                GrowthPlan(layout: $0, volumes: 1)
-            }
-            // The last plan is that of the data, whose failure explains the most.
-            let plan =
-                plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
+            let plan = planForNames(of: bucket)
             do throws(Refusal) {
                 _ = try core.previewPlacement(plan)
             } catch {
@@ -126,6 +129,9 @@ struct BucketRequests {
     private func delete(_ bucket: BucketName, names: VolumeID) async throws {
         guard try read({ try $0.find(bucket, expected: names) }).volume == names else {
             throw BucketError(.failed, "the deletion of a bucket must name its volume")
+        }
+        if let reason = try read({ $0.topology.catalog.site.state.refusal() }) {
+            throw BucketError(.standby, reason)
         }
         _ = try await core.deleteVolumes(of: bucket.dataCollection)
         // An assign that was under way may have begun one more volume, and the gateway then asks again.

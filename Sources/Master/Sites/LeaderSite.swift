@@ -105,8 +105,11 @@ struct LeaderSite: SiteResources {
             layout: core.shared.withLock { $0.topology.uploadLayout(for: request) }, volumes: 1)
         plan.layout.ttl = entry.ttl
         plan.id = entry.volume
-        // The place that the reception has planned for the volume is tried first.
-        if let place = try? await reception().place(for: entry.volume),
+        // Names are protected as this site would protect those of a new bucket. For any other
+        // volume, the place that the reception has planned is tried first.
+        if let bucket = BucketName(namesCollection: entry.collection) {
+            plan.layout = BucketRequests(core: core).planForNames(of: bucket).layout
+        } else if let place = try? await reception().place(for: entry.volume),
             !place.avoided.isEmpty || place.diskType != plan.layout.diskType
         {
             var preferred = plan

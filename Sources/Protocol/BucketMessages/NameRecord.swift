@@ -38,6 +38,13 @@ package struct NameRecord: Sendable, Equatable {
 
     package var size: UInt64 { extents.reduce(0) { $0 + UInt64($1.size) } }
     package var allExtents: [Extent] { extents + replaced }
+
+    /// The tag that marks this record as a check's repair, which is no change by a client.
+    ///
+    /// It is as unique as a random one, because a repair stores its chunks under new ids.
+    package var repairTag: UInt64? {
+        extents.first.map { $0.first.key ^ UInt64($0.first.cookie) << 32 }
+    }
 }
 
 extension NameRecord: FieldCodable {

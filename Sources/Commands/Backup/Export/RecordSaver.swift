@@ -1,4 +1,4 @@
-import Bytes
+package import Bytes
 package import ClusterClient
 package import Model
 import Needles
@@ -45,13 +45,34 @@ package final class RecordSaver {
         guard let needle = try record?.read() else {
             throw ClientFailure("a record has no valid header")
         }
+        let version = [needle.id, UInt64(needle.cookie), UInt64(needle.checksum), piece.length]
+        let id = FileID(volume: volume, key: needle.id, cookie: needle.cookie)
+        try once(version, in: volume) { try save(needle, as: id, in: folder) }
+    }
+
+    /// Takes the next bytes of an object, and saves it at `path` once it has its `size`.
+    ///
+    /// `id` is that of the object's record, and `tag` identifies the version.
+    package func take(
+        _ bytes: ByteBuffer, at offset: UInt64, of size: UInt64, id: FileID, tag: UInt64,
+        as path: [UInt8]
+    ) throws {
+        let file = try spool ?? ScratchDirectory.namelessFile()
+        spool = file
+        let piece = Array(bytes.readableBytesView)
+        try unsafe file.write(piece.span.bytes, at: offset)
+        guard offset + UInt64(piece.count) == size else { return }
+        try file.truncate(to: size)
+        try once([id.key, tag], in: id.volume) { try add(.file(file), at: path, id: id) }
+    }
+
+    /// Runs `save`, unless it has succeeded for this version of a file.
+    private func once(_ version: [UInt64], in volume: VolumeID, _ save: () throws -> Void) throws {
         if saved.volume != volume || saved.files.count >= Self.rememberedLimit {
             saved = (volume, [])
         }
-        let version = [needle.id, UInt64(needle.cookie), UInt64(needle.checksum), piece.length]
         guard !saved.files.contains(version) else { return }
-        try save(
-            needle, as: FileID(volume: volume, key: needle.id, cookie: needle.cookie), in: folder)
+        try save()
         saved.files.insert(version)
     }
 
@@ -70,9 +91,16 @@ package final class RecordSaver {
         let wanted =
             Array("\(folder)/\(id)".utf8)
             + (name.map { [UInt8(ascii: "_")] + ExportPath.portable(Array($0)) } ?? [])
+        try add(content, at: wanted, suffix: suffix, id: id, modified: needle.lastModified)
+    }
+
+    private func add(
+        _ content: ExportContent, at wanted: [UInt8], suffix: String = "", id: FileID,
+        modified: UInt64? = nil
+    ) throws {
         for path in ExportPath.candidates(for: wanted, suffix: suffix, id: id) {
             if try [.saved, .present].contains(
-                target.add(content, at: path, modified: needle.lastModified))
+                target.add(content, at: path, modified: modified))
             {
                 return
             }

@@ -125,10 +125,12 @@ struct PromoteCommand: Previewable {
 
     func run() throws {
         let site = RemoteSite(admin.masters)
+        var wasStandby = false
         if !isForced {
             try switchOver(site, from: peer.site(of: admin.masters))
         } else if let notes = try takeoverNotes(site) {
             try confirm(notes, site)
+            wasStandby = try site.status().state.role == .standby
             try LiveMirror().run { environment in
                 let roles = SiteRoles(site, environment)
                 try await roles.drop(notes.dropped)
@@ -137,6 +139,13 @@ struct PromoteCommand: Previewable {
             Terminal.error("weed: when the other site returns, its status names the way back")
         }
         try site.print("\(site.name) is the primary: point your clients to it", as: admin.format)
+        guard wasStandby else { return }
+        // All uploads go, because their times are by the other site's clocks. The promotion has
+        // succeeded whatever the check finds.
+        Notes(
+            warnings: MirroredBuckets(primary: site).check(
+                droppingUploadsBefore: .max, dataMayReturn: true)
+        ).print()
     }
 
     /// Runs a planned promotion; an interrupt undoes it, so that the old primary goes on.

@@ -128,5 +128,8 @@ struct RefillCommand: Previewable {
             next: "run `weed mirror refill -master=\(RemoteSite(admin.masters).name.shellWord) "
                 + "-peer=\(other.name.shellWord) \(failed)`")
         guard result.uncertain.isEmpty else { throw omission(of: result.uncertain, other) }
+        guard result.isPrimary, !result.buckets.isEmpty else { return }
+        try MirroredBuckets.finish(
+            MirroredBuckets(primary: RemoteSite(admin.masters)).check(result.buckets))
     }
 }

@@ -1,4 +1,5 @@
 import Backup
+import Bytes
 import CommandSupport
 import Mirror
 import Model
@@ -15,6 +16,7 @@ final class ResolutionAccount: ResolutionOutput {
 
     private struct Tally {
         var counts: [Resolution: Int] = [:]
+        var objects: [Resolution: Int] = [:]
         /// The latest volume.
         var volume: VolumeID = 0
         /// The keys and cookies of that volume's counted files, which a retry must not count again.
@@ -23,10 +25,10 @@ final class ResolutionAccount: ResolutionOutput {
 
     private struct Files {
         var saver: RecordSaver?
-        /// The file at ``listPath``, once it has been created.
-        var list: (any DiskFile)?
-        /// The lines that the list does not have yet.
-        var lines: [UInt8] = []
+        /// The lists that have been created, by their paths.
+        var lists: [String: any DiskFile] = [:]
+        /// The lines that each list does not have yet.
+        var lines: [String: [UInt8]] = [:]
     }
 
     private let directory: String?
@@ -35,12 +37,16 @@ final class ResolutionAccount: ResolutionOutput {
     private let files = Mutex(Files())
     /// The file that lists the deletes which were not applied; each run has its own.
     let listPath: String
+    /// The file that lists the deletes of objects which were not applied.
+    let objectListPath: String
 
     /// Creates an account; the directory is created at once unless `isLazy`.
     init(directory: String? = nil, isLazy: Bool = false, preview: Preview? = nil) throws {
         self.directory = directory
         self.preview = preview
-        listPath = "\(directory ?? ".")/deletes-\(WallClock.nanoseconds / 1_000_000).txt"
+        let time = WallClock.nanoseconds / 1_000_000
+        listPath = "\(directory ?? ".")/deletes-\(time).txt"
+        objectListPath = "\(directory ?? ".")/deleted-objects-\(time).jsonl"
         if let directory, !isLazy {
             try files.withLock { $0.saver = try RecordSaver(directory: directory) }
         }
@@ -48,15 +54,22 @@ final class ResolutionAccount: ResolutionOutput {
 
     subscript(resolution: Resolution) -> Int { tally.withLock { $0.counts[resolution] ?? 0 } }
 
-    /// One line for each outcome, with its number of files.
+    func objects(_ resolution: Resolution) -> Int { tally.withLock { $0.objects[resolution] ?? 0 } }
+
+    /// One line for each outcome, with its number of files or objects.
     var lines: [String] {
-        Resolution.allCases.filter { self[$0] > 0 }.map {
-            "\(Quantity.count(self[$0], "file")) \($0.text)"
+        Resolution.allCases.flatMap { resolution in
+            [(self[resolution], "file"), (objects(resolution), "object")].filter { $0.0 > 0 }.map {
+                "\(Quantity.count($0.0, $0.1)) \(resolution.text)"
+            }
         }
     }
 
     func write(to json: inout JSONWriter) {
         for resolution in Resolution.allCases { json.field(resolution.field, self[resolution]) }
+        for resolution in Resolution.allCases where objects(resolution) > 0 {
+            json.field(resolution.objectField, objects(resolution))
+        }
     }
 
     /// Runs `body` with the saver and the directory, and creates those first if necessary.
@@ -84,21 +97,58 @@ final class ResolutionAccount: ResolutionOutput {
         }
     }
 
+    func save(
+        _ bytes: ByteBuffer, at offset: UInt64, of object: ResolvedObject, isFromPrimary: Bool
+    )
+        throws(StepError)
+    {
+        let folder = "\(isFromPrimary ? "replaced" : "conflicts")/\(object.bucket)/"
+        try withFiles { _, saver, _ in
+            try saver.take(
+                bytes, at: offset, of: object.size, id: object.id, tag: object.tag,
+                as: Array(folder.utf8) + object.name)
+        }
+    }
+
     func sync() throws(StepError) {
-        try withFiles { [listPath] files, saver, directory in
+        try withFiles { files, saver, directory in
             try saver.sync()
-            guard !files.lines.isEmpty else { return }
-            let list = try files.list ?? PosixDisk().open(listPath, .create)
-            files.list = list
-            let lines = exchange(&files.lines, with: [])
-            try unsafe list.write(lines.span.bytes, at: list.length())
-            try list.sync()
-            try PosixDisk().syncDirectory(directory)
+            for (path, lines) in exchange(&files.lines, with: [:]) {
+                let list = try files.lists[path] ?? PosixDisk().open(path, .create)
+                files.lists[path] = list
+                try unsafe list.write(lines.span.bytes, at: list.length())
+                try list.sync()
+                try PosixDisk().syncDirectory(directory)
+            }
         }
     }
 
     func note(_ resolution: Resolution, of file: FileID) {
-        let isNew = tally.withLock { tally in
+        guard count(resolution, of: file, isObject: false) else { return }
+        preview?.add(file.description, volume: file.volume) { "would be \(resolution.text)" }
+        if resolution == .unapplied { list(file.description, in: listPath) }
+    }
+
+    func note(_ resolution: Resolution, of object: ResolvedObject) {
+        guard count(resolution, of: object.id, isObject: true) else { return }
+        preview?.add(object.quoted, volume: object.id.volume) { "would be \(resolution.text)" }
+        guard resolution == .unapplied else { return }
+        var json = JSONWriter()
+        json.object {
+            $0.field("bucket", object.bucket.description)
+            $0.field("key", String(decoding: object.name, as: UTF8.self))
+        }
+        list(json.text, in: objectListPath)
+    }
+
+    private func list(_ line: String, in path: String) {
+        guard directory != nil else { return }
+        files.withLock { $0.lines[path, default: []] += "\(line)\n".utf8 }
+    }
+
+    /// Counts an outcome, and returns `false` if an earlier attempt has counted it.
+    private func count(_ resolution: Resolution, of file: FileID, isObject: Bool) -> Bool {
+        tally.withLock { tally in
             if tally.volume != file.volume || tally.noted.count >= Self.rememberedLimit {
                 tally.volume = file.volume
                 tally.noted = []
@@ -108,13 +158,12 @@ final class ResolutionAccount: ResolutionOutput {
             guard isApplied || tally.noted.insert([file.key, UInt64(file.cookie)]).inserted else {
                 return false
             }
-            tally.counts[resolution, default: 0] += 1
+            if isObject {
+                tally.objects[resolution, default: 0] += 1
+            } else {
+                tally.counts[resolution, default: 0] += 1
+            }
             return true
-        }
-        guard isNew else { return }
-        preview?.add(file.description, volume: file.volume) { "would be \(resolution.text)" }
-        if resolution == .unapplied, directory != nil {
-            files.withLock { $0.lines += "\(file)\n".utf8 }
         }
     }
 }
@@ -131,6 +180,8 @@ extension Resolution {
         case .uncertain: "saved in conflicts/, because a client of the primary may have deleted it"
         }
     }
+
+    fileprivate var objectField: String { "\(self)Objects" }
 
     fileprivate var field: String {
         switch self {

@@ -124,6 +124,15 @@ struct ResolveCommand: Previewable {
                     + "\(Quantity.count(account[.unapplied], "listed file")): "
                     + "`weed delete \(flag) - < \(account.listPath.shellWord)`")
         }
+        if account.objects(.unapplied) > 0 {
+            lines.append(
+                "Once your application no longer uses them, have an S3 client delete "
+                    + "\(Quantity.count(account.objects(.unapplied), "object")) listed in "
+                    + account.objectListPath.shellWord)
+        }
+        if account.objects(.saved) + account.objects(.uncertain) > 0 {
+            lines.append("To keep an object from conflicts/<bucket>/, upload it to the primary.")
+        }
         if account[.uncertain] > 0 {
             lines.append(
                 "If your application misses a file from conflicts/, upload it to its id on the primary."
@@ -148,8 +157,17 @@ struct ResolveCommand: Previewable {
             json.field("role", role.rawValue)
             account.write(to: &json)
             if account[.unapplied] > 0 { json.field("deleteList", account.listPath) }
+            if account.objects(.unapplied) > 0 {
+                json.field("objectDeleteList", account.objectListPath)
+            }
         }
         try ResolveCommand.finish(summary.failures, "resolved", next: "run the command again")
+        // A site that stays fenced has yet to bring the data of its other volumes.
+        guard !summary.staysFenced, summary.wasFenced || !summary.buckets.isEmpty else { return }
+        try MirroredBuckets.finish(
+            MirroredBuckets(primary: primary).check(
+                summary.wasFenced ? nil : summary.buckets, droppingUploadsBefore: summary.promotedAt
+            ))
     }
 
     /// Prints the volumes that have failed, and throws if there are any.

@@ -247,7 +247,10 @@ struct Follower {
             watch.lacksOldFiles = false
             watch.collection = row.collection
             watch.arrival = nil
-            if round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted {
+            let bucket = KeptBucket(collection: row.collection, source: source, standby: standby)
+            let isDue =
+                round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted
+            if isDue || bucket?.isReplaced == true, bucket?.mayDrop(row) != false {
                 request(.deleteVolume(id), id, &watch, round)
             }
         case (_, .unavailable(_, let reason)):
@@ -275,7 +278,8 @@ struct Follower {
             if case .deleted = own { watch.lacksOldFiles = true }
             progress[id] = nil
             watch.trustedAt = now
-            if mayCopy(id, &watch, round, hasBegun: false) {
+            let old = KeptBucket(collection: row.collection, source: source, standby: standby)
+            if old?.isReplaced != true, mayCopy(id, &watch, round, hasBegun: false) {
                 request(.createVolume(row), id, &watch, round)
             }
         default:

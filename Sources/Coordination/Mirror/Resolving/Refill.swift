@@ -1,3 +1,4 @@
+import Bytes
 package import Model
 package import ReplicaControl
 import Locks
@@ -19,6 +20,9 @@ package struct Refill {
         /// The volumes that stay as they are, because the other site cannot replace them.
         package var failures: [(volume: VolumeID, reason: String)] = []
 
+        /// The buckets with a lost or refilled volume, whose names may then lack their data.
+        package var buckets: Set<BucketName> = []
+
         package var isPrimary: Bool { status.state.role == .primary }
     }
 
@@ -28,7 +32,12 @@ package struct Refill {
         let uncertain = Mutex<[VolumeID: Set<NeedleKey>]>([:])
 
         func save(_: PeerReadReply.Piece, at _: UInt64, of _: VolumeID, isFromPrimary _: Bool) {}
+        func save(_: ByteBuffer, at _: UInt64, of _: ResolvedObject, isFromPrimary _: Bool) {}
         func sync() {}
+
+        func note(_ resolution: Resolution, of object: ResolvedObject) {
+            note(resolution, of: object.id)
+        }
 
         func note(_ resolution: Resolution, of file: FileID) {
             if resolution == .copied { volumes.withLock { _ = $0.insert(file.volume) } }
@@ -88,6 +97,10 @@ package struct Refill {
             plan.dropFailed()
         }
         let ids = Set(plan.available + plan.lost).sorted()
+        plan.buckets = Set(
+            ids.compactMap { own.row(of: $0) ?? other.row(of: $0) }.compactMap {
+                BucketName(collection: $0.collection)
+            })
         if let warning = await CopyPlan(ids, from: other, sites[1], to: own, sites[0]).warning {
             environment.log(warning, isWarning: true)
         }

@@ -46,6 +46,10 @@ package struct Resolver {
         package var undeleted: [VolumeID] = []
         /// The volumes that the site has deleted, and whose files the primary still has.
         package var returning: [VolumeID] = []
+        /// The buckets whose volumes have differed.
+        package var buckets: Set<BucketName> = []
+        /// When the primary was promoted, in Unix milliseconds by its own clock, if the site was fenced.
+        package var promotedAt: UInt64?
         package var wasFenced = false
         package var staysFenced = false
     }
@@ -92,6 +96,10 @@ package struct Resolver {
             )
         }
         summary.wasFenced = isFenced
+        if isFenced, let age = sites[1].overview.promotionAge {
+            let now = sites[1].overview.unixSeconds
+            summary.promotedAt = (now - min(now, UInt64(age.components.seconds) + 1)) * 1000
+        }
         try await takeKeyAtPromotion()
         let ids = options.volumes.isEmpty ? known.sorted() : options.volumes
         var plan = await CopyPlan(
@@ -106,7 +114,10 @@ package struct Resolver {
                 try await environment.sleep(for: pause)
             },
             notice: { [environment] in environment.log($0, isWarning: false) })
-        for id in plan.ordered(ids) {
+        // Names go last, so that the primary gets no object before its chunks.
+        let names = Set(
+            ids.filter { BucketName.holdsNames(views[0].row(of: $0)?.collection ?? "") })
+        for id in plan.ordered(ids.filter { !names.contains($0) }) + names.sorted() {
             do {
                 let isDropped: Bool
                 if !options.isDryRun, let (volume, remaining) = plan.begin(id) {
@@ -161,20 +172,34 @@ package struct Resolver {
     /// site has deleted.
     ///
     /// The volume itself must stay, because the primary's clients have gone on using it.
-    private func listDeletes(in replica: SiteReplica) async throws(StepError) {
+    private func listDeletes(in replica: SiteReplica, _ row: CatalogEntry) async throws(StepError) {
         let promotedAt = history.primarySince
+        let bucket = try await bucket(of: row, replica)
+        guard bucket?.holdsNames != false else { return }
         try await replica.forEachDifference(from: nil) { rows throws(StepError) in
             let states = try await KeyStates(rows.map(\.key), on: replica, environment)
+            let objects = try await bucket?.objects(rows.map(\.key), on: replica)
             for file in rows.compactMap({ states.file($0.key) }) {
                 guard let cookie = file.cookie, let time = states.time(of: file), let promotedAt,
                     time < promotedAt
                 else { continue }
-                output.note(
-                    .unapplied,
-                    of: FileID(volume: replica.entry.volume, key: file.key, cookie: cookie))
+                if let bucket, let record = objects?[file.key] {
+                    output.note(
+                        .unapplied, of: ResolvedObject(record, in: row.volume, of: bucket.name))
+                } else if bucket == nil {
+                    output.note(
+                        .unapplied, of: FileID(volume: row.volume, key: file.key, cookie: cookie))
+                }
             }
             if !options.isDryRun { try output.sync() }
         }
+    }
+
+    private func bucket(of row: CatalogEntry, _ replica: SiteReplica) async throws(StepError)
+        -> BucketResolver?
+    {
+        try await BucketResolver(
+            row, replica, site: views[0], primary: views[1], isFenced: isFenced, throttle)
     }
 
     /// Returns whether the primary would get all the files of a volume that it lacks.
@@ -270,19 +295,29 @@ package struct Resolver {
         if isFenced, case .deleted(let row) = mine, case .open(let other, let all) = theirs,
             other.matches(row), all[0].digest.files > 0
         {
-            if options.keeps { try await listDeletes(in: all[0]) }
+            if options.keeps { try await listDeletes(in: all[0], other) }
             summary.returning.append(id)
         }
         guard case .open(let row, let replicas) = mine else { return false }
+        if case .open(let other, let all) = theirs, other.matches(row),
+            all[0].entry.damagedFiles == 0,
+            all.allSatisfy({ $0.digest == replicas[0].digest })
+        {
+            return false
+        }
+        let bucket = options.keeps ? try await bucket(of: row, replicas[0]) : nil
+        if let bucket { summary.buckets.insert(bucket.name) }
+        let isForeign = try await bucket?.isShared(given: created) == false
         var primary = SiteReplica?.none
         var canCopy = true
         var isWhole = true
         switch theirs {
         case .unavailable(_, let reason):
             throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
-        case .open(let other, let all) where other.matches(row):
-            let differs = all.contains { $0.digest != replicas[0].digest }
-            guard differs || all[0].entry.damagedFiles > 0 else { return false }
+        // The bucket's objects are saved with their bytes, so its chunks need not be.
+        case _ where isFenced && isForeign && bucket?.holdsNames == false:
+            return views[1].row(of: id)?.matches(row) != true
+        case .open(let other, let all) where other.matches(row) && !(isFenced && isForeign):
             primary = all[0]
             isWhole = created.contains(id)
         case .open: canCopy = false
@@ -291,6 +326,7 @@ package struct Resolver {
             isWhole = false
         case .deleted(let other) where options.choice == .keepUploads && other.matches(row):
             return false
+        case .missing where isForeign, .deleted where isForeign: canCopy = false
         case .missing, .deleted:
             guard replicas[0].digest.files > 0 else { return false }
             if case .deleted = theirs, options.keeps, summary.undeleted.last != id {
@@ -303,7 +339,7 @@ package struct Resolver {
             throw StepError(.stale, "it was only created on the primary: run the command again")
         }
         try await VolumeResolver(
-            own: replicas[0], primary: primary, canCopy: canCopy, isWhole: isWhole,
+            own: replicas[0], primary: primary, canCopy: canCopy, isWhole: isWhole, bucket: bucket,
             history: history, isFenced: isFenced,
             generation: sites[1].state.generation, options: options, output: output,
             throttle: throttle

@@ -1,3 +1,5 @@
+import BucketMessages
+package import Bytes
 package import Model
 package import ReplicaControl
 import Replication
@@ -30,9 +32,14 @@ package protocol ResolutionOutput: Sendable {
     func save(
         _ piece: PeerReadReply.Piece, at offset: UInt64, of volume: VolumeID, isFromPrimary: Bool)
         throws(StepError)
+    /// Saves the next bytes of an object; one that does not reach its size is not kept.
+    func save(
+        _ bytes: ByteBuffer, at offset: UInt64, of object: ResolvedObject, isFromPrimary: Bool)
+        throws(StepError)
     /// Makes the saved files and the notes durable.
     func sync() throws(StepError)
     func note(_ resolution: Resolution, of file: FileID)
+    func note(_ resolution: Resolution, of object: ResolvedObject)
 }
 
 /// Settles the differences of one volume between a standby or fenced site and the primary.
@@ -60,6 +67,8 @@ struct VolumeResolver {
     let canCopy: Bool
     /// Whether all files count as the site's own, because the primary knew nothing of the volume.
     let isWhole: Bool
+    /// The bucket whose names or chunks the volume has, if any are kept.
+    let bucket: BucketResolver?
     let history: History
     let isFenced: Bool
     /// The generation of the primary.
@@ -71,10 +80,13 @@ struct VolumeResolver {
     /// Resolves every key that differs, and throws if files were changing or could not be read.
     func run() async throws(StepError) {
         var total = FileCopier.Outcome()
+        // A bucket fails its requests without its descriptor, which is better than a short listing.
+        let last = bucket?.holdsNames == true ? [RecordKey.descriptor] : []
         try await own.forEachDifference(from: primary) { rows throws(StepError) in
-            total.add(try await resolve(rows.map(\.key)))
+            total.add(try await resolve(rows.map(\.key).filter { !last.contains($0) }))
             total.applied = []
         }
+        if total.missed == 0 { total.add(try await resolve(last)) }
         guard total.missed == 0 else { throw StepError(.stale, "its files keep changing") }
         guard total.damaged.isEmpty else {
             throw StepError(
@@ -86,8 +98,11 @@ struct VolumeResolver {
 
     /// Returns what to do with a key, or `nil` if the mirror process can be left to deal with it.
     ///
-    /// `mine` are the states on the site, and `theirs` those on the primary.
-    private func decide(_ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates) -> Resolution? {
+    /// `mine` are the states on the site, and `theirs` those on the primary. If `isRepaired`, the
+    /// primary's file is an earlier version that a bucket's check has stored again.
+    private func decide(
+        _ key: NeedleKey, _ mine: KeyStates, _ theirs: KeyStates, isRepaired: Bool = false
+    ) -> Resolution? {
         let file = mine.file(key)
         let other = theirs.file(key)
         guard let state = mine[key] else { return nil }
@@ -121,7 +136,8 @@ struct VolumeResolver {
                 if options.choice == .keepUploads { return .uncertain }
             }
             wins =
-                !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
+                isRepaired
+                || !(theirs[key].map { isAfter(theirs.time(of: $0), history.primarySince) } ?? false)
         } else {
             // The file was copied long ago, so the primary has either changed it or lost it. A version
             // from before the promotion is no change by its clients, however close the two times are.
@@ -144,7 +160,7 @@ struct VolumeResolver {
             return false
         }
         if let promotedAt = history.primarySince, rewrittenAt < promotedAt { return false }
-        return key <= (history.keyAtPromotion ?? .max)
+        return bucket?.holdsNames == true || key <= (history.keyAtPromotion ?? .max)
     }
 
     /// Decides a batch of keys, saves the losing files, copies the winning ones, and notes the
@@ -153,8 +169,19 @@ struct VolumeResolver {
         let mine = try await KeyStates(keys, on: own, throttle.environment)
         let theirs = try await KeyStates(
             keys.filter { mine[$0] != nil }, on: primary, throttle.environment)
-        let plan = keys.compactMap { key in
-            decide(key, mine, theirs).map { (key: key, resolution: $0) }
+        let open = keys.filter { decide($0, mine, theirs) != nil }
+        let ownObjects = try await bucket?.objects(open, on: own) ?? [:]
+        let otherObjects = try await bucket?.objects(open, on: primary) ?? [:]
+        let plan = open.compactMap { key in
+            let isRepaired = otherObjects[key].map { $0.tag == $0.repairTag } ?? false
+            var resolution = decide(key, mine, theirs, isRepaired: isRepaired)
+            if let bucket {
+                resolution = bucket.adapt(resolution, to: key, mine, theirs, canCopy: canCopy)
+                if resolution == .copied, ownObjects[key].map(bucket.canTake) == false {
+                    resolution = .saved
+                }
+            }
+            return resolution.map { (key: key, resolution: $0) }
         }
         func chosen(_ kinds: Resolution...) -> [NeedleKey] {
             plan.filter { kinds.contains($0.resolution) }.map(\.key)
@@ -163,7 +190,7 @@ struct VolumeResolver {
         var failed = Set<NeedleKey>()
         if !options.isDryRun {
             let unreadable = try await save(
-                chosen(.saved, .uncertain), from: own, isPrimary: false)
+                chosen(.saved, .uncertain), from: own, ownObjects, isPrimary: false)
             outcome.damaged = unreadable
             failed = Set(unreadable)
             if let primary {
@@ -174,7 +201,9 @@ struct VolumeResolver {
                 let replaced = given.filter {
                     theirs.file($0) != nil && theirs[$0]?.content != mine[$0]?.content
                 }
-                _ = try await save(replaced, from: primary, isPrimary: true)
+                _ = try await save(replaced, from: primary, otherObjects, isPrimary: true)
+                try await bucket?.supplyChunks(
+                    of: chosen(.copied).compactMap { ownObjects[$0] }, generation: generation)
                 outcome.add(
                     try await copier(from: own, to: primary).copy(
                         chosen(.copied), deleting: chosen(.deleted), over: theirs))
@@ -187,6 +216,11 @@ struct VolumeResolver {
             }
         }
         for (key, resolution) in plan where !failed.contains(key) {
+            if let bucket, let record = ownObjects[key] ?? otherObjects[key] {
+                output.note(
+                    resolution, of: ResolvedObject(record, in: own.entry.volume, of: bucket.name))
+                continue
+            }
             output.note(
                 resolution,
                 of: FileID(
@@ -204,12 +238,27 @@ struct VolumeResolver {
     }
 
     /// Saves files durably, and returns the keys of those that cannot be read.
-    private func save(_ keys: [NeedleKey], from replica: SiteReplica, isPrimary: Bool)
-        async throws(StepError) -> [NeedleKey]
-    {
+    ///
+    /// For the keys of `objects`, it saves the bytes to which the records refer.
+    private func save(
+        _ keys: [NeedleKey], from replica: SiteReplica, _ objects: [NeedleKey: NameRecord],
+        isPrimary: Bool
+    ) async throws(StepError) -> [NeedleKey] {
         guard !keys.isEmpty else { return [] }
+        for record in keys.compactMap({ objects[$0] }) {
+            guard let bucket else { continue }
+            let object = ResolvedObject(record, in: replica.entry.volume, of: bucket.name)
+            let isSaved = try await bucket.save(
+                record, as: object, isFromPrimary: isPrimary, to: output)
+            // The primary often lacks the data of a version that the site has replaced.
+            guard !isSaved, !isPrimary else { continue }
+            throttle.environment.log(
+                "\(object.quoted) is not saved, because \(replica.site.name) lacks its data",
+                isWarning: true)
+        }
         var damaged: [NeedleKey] = []
-        let replaced = try await RecordStream(replica, throttle).deliver(keys) {
+        let files = keys.filter { objects[$0] == nil }
+        let replaced = try await RecordStream(replica, throttle).deliver(files) {
             pieces, offset throws(StepError) in
             damaged += pieces.filter { $0.condition == .damaged }.map(\.key)
             for piece in pieces where piece.condition == .present {

@@ -135,6 +135,15 @@ package struct SiteRoles: Sendable {
             .sorted()
     }
 
+    /// Returns the site's buckets.
+    package func buckets() async throws(StepError) -> [BucketName] {
+        let view = SiteView(site, environment)
+        _ = try await environment.retrying(for: Self.patience) { () throws(StepError) in
+            try await view.describe()
+        }
+        return view.buckets
+    }
+
     /// Requests a change unless the site already has the role, and waits for its servers to obey
     /// it.
     private func reach(_ role: SiteState.Role, by change: (SiteState) -> SiteRequest.Change)

@@ -1,4 +1,6 @@
+import Bytes
 import Model
+import Needles
 import ReplicaControl
 
 /// Fetches records from a replica: small ones in batches, and large ones piece by piece.
@@ -53,6 +55,50 @@ struct RecordStream: Sendable {
             if let unfinished, try await !finish(unfinished, sink) { replaced += 1 }
         }
         return replaced
+    }
+
+    /// Passes the verified content of a bucket's files, which fit into memory, to `body`.
+    ///
+    /// Returns whether all files were there. With `stopsAtGap`, nothing follows an absent file, and a
+    /// damaged one is an error.
+    func readContents(
+        of keys: [NeedleKey], stopsAtGap: Bool = false,
+        _ body: (NeedleKey, ByteBuffer) throws(StepError) -> Void
+    ) async throws(StepError) -> Bool {
+        let id = source.entry.volume
+        var record: [UInt8] = []
+        var isWhole = true
+        let replaced = try await deliver(keys) { pieces, offset throws(StepError) in
+            for piece in pieces where isWhole || !stopsAtGap {
+                if stopsAtGap, piece.condition == .damaged {
+                    throw StepError(
+                        .refused, "a chunk in volume \(id) cannot be read: see `weed volume verify`"
+                    )
+                }
+                guard piece.condition == .present else {
+                    isWhole = false
+                    continue
+                }
+                record = record.prefix(Int(offset)) + piece.bytes
+                guard record.count >= piece.length else { continue }
+                try body(piece.key, Self.content(of: record, version: piece.version, in: id))
+            }
+        }
+        guard replaced == 0 else { throw StepError(.stale, "a file changed while it was read") }
+        return isWhole
+    }
+
+    private static func content(of record: [UInt8], version: UInt8, in volume: VolumeID)
+        throws(StepError) -> ByteBuffer
+    {
+        let detached = DetachedRecord(of: volume, version: version) { offset, count in
+            Int(offset) + count <= record.count ? Array(record[Int(offset)...].prefix(count)) : nil
+        }
+        guard let body = try? detached?.read().body,
+            let bytes = try? body.read(at: 0, count: Int(body.length)),
+            bytes.readableBytes == body.length
+        else { throw StepError(.stale, "a file of volume \(volume) has changed in transit") }
+        return bytes
     }
 
     /// Delivers the remaining pieces of a large record; returns `false` if it was replaced
