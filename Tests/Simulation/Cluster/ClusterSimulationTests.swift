@@ -16,7 +16,7 @@ import Testing
     }
 
     enum Kind {
-        case usual, uneven, withRules, mirrored, tiered, unattended, buckets
+        case usual, uneven, withRules, mirrored, tiered, unattended, buckets, mirroredBuckets
 
         /// Returns the world at the end of the run.
         func run(seed: UInt64, plant: Plant?) -> World {
@@ -27,6 +27,8 @@ import Testing
             case .withRules: isEncoding = seed % 3 == 0
             case .buckets: return BucketRun(seed: seed).run()
             case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
+            case .mirroredBuckets:
+                return MirrorWorld(seed: seed).play { try MirrorFaults($0, hasBuckets: true).run() }
             }
             let world = World(seed: seed, plant: plant, hasErasure: isEncoding)
             if self == .withRules || plant?.needsRules == true { world.rules = RuleOperator(world) }
@@ -37,7 +39,8 @@ import Testing
             switch self {
             case .uneven: UnevenCluster(world).run()
             case .unattended: UnattendedCluster(world).run()
-            case .usual, .withRules, .mirrored, .tiered, .buckets: try? world.run()
+            case .usual, .withRules, .mirrored, .tiered, .buckets, .mirroredBuckets:
+                try? world.run()
             }
             return world
         }

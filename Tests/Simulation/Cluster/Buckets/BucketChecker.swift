@@ -50,7 +50,8 @@ final class BucketChecker {
     /// Returns whether a server has answered for names although it is no member.
     func isStale(_ server: Server, for request: HostRequest) -> Bool {
         let id = request.volume
-        guard let row = world.oracle.volumes[id]?.row else { return true }
+        let row = world.site == nil ? world.oracle.volumes[id]?.row : world.register.catalog[id]
+        guard let row else { return true }
 
         return request.operation.isForNames
             && (row[server.machine.directory] != .member || row.stage == .deleted)
@@ -168,7 +169,10 @@ final class BucketChecker {
         let volumes = world.register.catalog.buckets[bucket]
         let used = Set(replicas(of: volumes.names).flatMap(usedFiles).map(\.file))
         for (volume, server) in replicas(of: volumes.data)
-        where world.soundMembers(of: volume.id).contains(where: { $0 === server.machine }) {
+        where
+            (world.site?.currentServers(of: volume.id).map(\.machine)
+            ?? world.soundMembers(of: volume.id)).contains(where: { $0 === server.machine })
+        {
             let keys =
                 (try? volume.liveKeys(in: BucketSite.firstKey...NeedleKey.max, limit: 1 << 16).keys)
                 ?? []

@@ -43,7 +43,10 @@ final class BucketLosses {
     // MARK: Causes
 
     func note(_ exception: Excuse, for id: VolumeID) {
-        guard exceptions.updateValue(exception, forKey: id) != exception else { return }
+        // No fault of a mirror's run may cost a name.
+        guard world.site == nil, exceptions.updateValue(exception, forKey: id) != exception else {
+            return
+        }
         world.tell("volume \(id) is under the exception \"\(exception.rawValue)\"")
     }
 

@@ -31,12 +31,12 @@ final class BucketRun: @unchecked Sendable {
 
     private let world: World
     private let site: BucketSite
-    private var gateways: [SimulatedGateway] = []
-    private var running = 0
+    private let traffic: BucketTraffic
 
     init(seed: UInt64) {
         world = World(seed: seed, hasErasure: seed % 10 == 9)
         site = BucketSite(world, replication: 0)
+        traffic = BucketTraffic(world, names: Self.names)
     }
 
     func run() -> World {
@@ -45,7 +45,7 @@ final class BucketRun: @unchecked Sendable {
             try world.run(for: Self.faultTime)
             world.isFaulty = false
             try world.settle()
-            try world.run { running == 0 }
+            try world.run { traffic.running == 0 }
             // New volumes need servers, and a sweep owes no file that a delayed request stores later.
             world.drain([])
             try world.run(for: 30 * second)
@@ -69,12 +69,14 @@ final class BucketRun: @unchecked Sendable {
         world.addMachines(shape.racks, directories: world.chance(35) ? 2 : 1)
         world.propose(.enableCatalog(authority: world.generator.next() | 1))
         world.elect(after: 0)
-        gateways = SimulatedGateway.nodes.map {
+        traffic.gateways = SimulatedGateway.nodes.map {
             SimulatedGateway(site, node: $0, sweepWait: Self.sweepWait)
         }
         for bucket in Self.buckets {
             try world.outcome(
-                of: world.start { try await BucketLife(self.client(bucket).bucket).create() })
+                of: world.start {
+                    try await BucketLife(self.traffic.client(bucket).bucket).create()
+                })
         }
         world.chooseDisturbances()
         let omitted = Self.foreign + (world.seed % 5 == 0 ? [] : Self.destructive)
@@ -89,10 +91,6 @@ final class BucketRun: @unchecked Sendable {
         if world.hasErasure { world.erasure.encodeRepeatedly() }
     }
 
-    private func client(_ bucket: BucketName) -> GatewayClient {
-        GatewayClient(gateways[world.pick(0...2)], bucket)
-    }
-
     private func disturbGatewaysRepeatedly() {
         guard world.isFaulty else { return }
         sendRequests()
@@ -101,14 +99,17 @@ final class BucketRun: @unchecked Sendable {
             let index = world.pick(0...2)
             switch world.pick(1...10) {
             case 1...3:
-                gateways[index].isAlive = false
-                gateways[index] = SimulatedGateway(
-                    site, node: gateways[index].node, sweepWait: Self.sweepWait)
+                traffic.gateways[index].isAlive = false
+                traffic.gateways[index] = SimulatedGateway(
+                    site, node: traffic.gateways[index].node, sweepWait: Self.sweepWait)
             case 4...5:
-                gateways[index].pausedUntil = world.now + min(world.faultDuration, 8 * second)
+                traffic.gateways[index].pausedUntil =
+                    world.now + min(world.faultDuration, 8 * second)
             case 6:
                 spoilOrderedIndexes()
-                launch { try await self.client(Self.buckets[0]).check(removesLost: false) }
+                traffic.launch {
+                    try await self.traffic.client(Self.buckets[0]).check(removesLost: false)
+                }
             default:
                 guard world.isFaulty, let fault = world.pick(from: world.disturbances),
                     let id = world.pick(from: world.oracle.ids)
@@ -120,7 +121,7 @@ final class BucketRun: @unchecked Sendable {
             // The other gateways rarely live through a whole wait.
             let sweeper = SimulatedGateway(site, node: world.pick(6...7), sweepWait: Self.sweepWait)
             if world.chance(30) {
-                launch { try await GatewayClient(sweeper, Self.buckets[0]).sweep() }
+                traffic.launch { try await GatewayClient(sweeper, Self.buckets[0]).sweep() }
             }
         }
         world.timeline.after(world.pick(500...4000) * millisecond) {
@@ -142,59 +143,7 @@ final class BucketRun: @unchecked Sendable {
         }
     }
 
-    private func launch(_ work: @escaping @Sendable () async throws -> Void) {
-        running += 1
-        world.timeline.spawn {
-            try? await work()
-            self.running -= 1
-        }
-    }
-
-    /// Sends a few requests for one name at about the same time.
-    private func sendRequests() {
-        guard running < 16, world.isFaulty else { return }
-        let isPassing = world.chance(15)
-        let bucket = Self.buckets[isPassing ? 1 : 0]
-        let name = Self.names[isPassing ? 0 : world.pick(0...Self.names.count - 1)]
-        for _ in 0..<(world.chance(30) ? 3 : 1) {
-            let client = client(bucket)
-            launch { [self] in
-                switch world.pick(1...(isPassing ? 32 : 20)) {
-                case 1...3: try await client.put(name)
-                case 4...6: try await client.put(name, if: self.client(bucket).get(name))
-                case 7: try await client.put(name, if: 0)
-                case 8: try await client.delete(name, if: self.client(bucket).get(name))
-                case 9...10:
-                    try await client.copy(name, from: world.chance(50) ? name : Self.names[0])
-                case 11...12: try await upload(name, in: bucket)
-                case 13...15: try await client.get(name)
-                case 16...18: try await client.list()
-                case 19...23: try await client.delete(name)
-                case 24...27: try await BucketLife(client.bucket).delete()
-                default: try await BucketLife(client.bucket).create()
-                }
-            }
-        }
-    }
-
-    private func upload(_ name: [UInt8], in bucket: BucketName) async throws {
-        let id = try await MultipartUpload.begin(
-            BucketObject(name, in: client(bucket).bucket), headers: []
-        ).id
-        let parts = (0..<world.pick(1...2)).map { _ in client(bucket).newBytes() }
-        @Sendable func put(_ index: Int) async throws {
-            _ = try await client(bucket).upload(id, of: name).put(
-                part: index + 1, MemorySource(parts[index]))
-        }
-        for index in parts.indices { try? await put(index) }
-        if world.chance(30) { launch { try await put(0) } }
-        if world.chance(30) {
-            launch { try await self.client(bucket).upload(id, of: name).abort() }
-        }
-        for _ in 0..<world.pick(1...2) {
-            launch { try await self.client(bucket).complete(id, of: name, parts: parts) }
-        }
-    }
+    private func sendRequests() { if world.isFaulty { traffic.sendRequests() } }
 
     /// Once the faults have stopped, a bucket serves every name, takes changes, and is swept clean.
     private func check(_ bucket: BucketName) throws(Violation) {

@@ -16,13 +16,15 @@ final class BucketSite: @unchecked Sendable {
     unowned let world: World
     let plant: BucketPlant?
     private(set) lazy var checker = BucketChecker(self)
+    /// The checker of what clients are told, which the two sites of a mirror share.
+    var clientChecker: BucketChecker { world.site?.mirror.world.buckets?.checker ?? checker }
     private(set) lazy var losses = BucketLosses(self)
     var replication: ReplicaPlacement
     /// Sends a few requests, when a job's step is under way.
     var sendRequests: () -> Void = {}
     /// Lets a script delay or alter what a coordinator sends to another member.
     var relay: ((BucketChange, _ send: @escaping MemberCall, @escaping MemberReply) -> Void)?
-    private(set) var collections: [VolumeID: String] = [:]
+    var collections: [VolumeID: String] = [:]
     private var hosts: [ObjectIdentifier: BucketHost] = [:]
     private var grownAt: Ticks = 0
     private var deleting: [BucketName: Int] = [:]
@@ -53,9 +55,13 @@ final class BucketSite: @unchecked Sendable {
             }
         hosts[ObjectIdentifier(server)] = host
         let began = world.now
+        let request = world.site?.plant?.rewrite(request) ?? request
         if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
         return try await host.perform(request) { [self] change, volume in
             checker.noteSubmission(of: change, to: volume)
+            if let site = world.site, change.content == nil, !volume.holdsNames {
+                site.mirror.gateways?.checker.checkDeletion(of: change.id, by: request, on: site)
+            }
             let own = GatewayChange(
                 change: change, site: self, server: server, volume: volume, began: began)
             let outcome = try? await world.timeline.suspend(
@@ -99,9 +105,16 @@ final class BucketSite: @unchecked Sendable {
             try await create(firstOf: directory.layouts(ofNames: bucket, beside: data), by: leader)
         }
         var reply = try directory.find(bucket, expected: request.volume)
+        if [.assign, .delete].contains(request.action),
+            let reason = leader.catalog.site.state.refusal()
+        {
+            throw BucketError(.standby, reason)
+        }
         switch request.action {
         case .list, .report, .locate, .find, .create, .preview: break
         case .describe: return try directory.describe(bucket, names: request.volume)
+        case .survey where world.site?.plant == .sweepsBeforeResolve:
+            return try directory.describe(bucket, names: request.volume)
         case .survey:
             return try directory.survey(
                 bucket, names: request.volume, leader.scheduler, leader.conditions)
@@ -111,6 +124,11 @@ final class BucketSite: @unchecked Sendable {
                 throw BucketError(.unavailable, "it is being deleted")
             }
             let all = leader.catalog.buckets[bucket].data.sorted()
+            if world.site != nil, all.count < 3, world.chance(4),
+                !isCreating(in: bucket, by: leader)
+            {
+                try await create(firstOf: [data], by: leader)
+            }
             guard
                 let id = world.pick(
                     from: all.filter { ReplicaSet($0, in: leader.map)?.isAssignable == true })
@@ -124,6 +142,13 @@ final class BucketSite: @unchecked Sendable {
                 throw BucketError(.unavailable, "no volume is writable")
             }
             reply = directory.locate(id)
+            if world.site != nil {
+                guard case .keys(let keys) = world.propose(.reserveKeys(count: request.count))
+                else {
+                    throw BucketError(.unavailable, "no keys were reserved")
+                }
+                nextKey = keys.lowerBound
+            }
             reply.key = exchange(&nextKey, with: nextKey + request.count)
             reply.cookie = UInt32(truncatingIfNeeded: world.generator.next())
         }
@@ -142,7 +167,7 @@ final class BucketSite: @unchecked Sendable {
             guard let servers = world.chooseServers(for: layout.replication, among: leader) else {
                 continue
             }
-            let id = world.oracle.addVolume(ttl: .none)
+            let id = world.site?.newVolumeID() ?? world.oracle.addVolume(ttl: .none)
             collections[id] = layout.collection
             let info = VolumeInfo(
                 id: id, collection: layout.collection, replication: layout.replication)
@@ -163,7 +188,7 @@ final class BucketSite: @unchecked Sendable {
         }
         deleting[bucket] = leader.term
         defer { if deleting[bucket] == leader.term { deleting[bucket] = nil } }
-        if leader === world.leader { checker.noteDeletion(of: bucket) }
+        if leader === world.leader { clientChecker.noteDeletion(of: bucket) }
         for id in leader.catalog.buckets[bucket].data.sorted() + [names] {
             try await run(.delete, id, leader)
         }

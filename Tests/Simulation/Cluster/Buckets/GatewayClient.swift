@@ -3,6 +3,7 @@ import Buckets
 import Bytes
 import Digests
 import Model
+import ReplicaControl
 
 /// One request of an S3 client, whose result goes to the ``BucketChecker``.
 struct GatewayClient: Sendable {
@@ -12,14 +13,17 @@ struct GatewayClient: Sendable {
 
     let request: GatewayRequest
     let bucket: Bucket
+    /// The role in a mirror that the site had when the request began.
+    private let role: SiteState?
 
     init(_ gateway: SimulatedGateway, _ name: BucketName) {
         request = GatewayRequest(gateway)
         bucket = request.bucket(name)
+        role = gateway.site.world.site?.state
     }
 
     private var world: World { request.gateway.site.world }
-    private var checker: BucketChecker { request.gateway.site.checker }
+    private var checker: BucketChecker { request.gateway.site.clientChecker }
 
     private func history(_ name: [UInt8]) -> NameHistory {
         checker.history(of: .init(bucket: bucket.name, name: name))
@@ -31,7 +35,7 @@ struct GatewayClient: Sendable {
     func newBytes() -> [UInt8] {
         Array(
             String(
-                repeating: "\(world.nextNumber());",
+                repeating: "\(world.site?.name ?? "")\(world.nextNumber());",
                 count: world.pick(1...(world.chance(25) ? 25 : 4))
             ).utf8)
     }
@@ -123,6 +127,9 @@ struct GatewayClient: Sendable {
     // MARK: Reads
 
     private func note(_ version: Version, of name: [UInt8], since began: Ticks) {
+        guard role == world.site?.state, role?.role.servesClients != false else {
+            return world.coverage.count("reads of names on a standby")
+        }
         guard !request.hasReadStale else {
             return world.coverage.count("reads at an excluded replica")
         }
@@ -132,6 +139,8 @@ struct GatewayClient: Sendable {
     @discardableResult
     func get(_ name: [UInt8]) async throws -> Version {
         let began = world.now
+        let stored = { world.site.flatMap { StoredBucket(bucket.name, on: $0).object(name)?.tag } }
+        let before = stored()
         do {
             let reader = try await BucketObject(name, in: bucket).get {
                 world.chance(70)
@@ -148,6 +157,9 @@ struct GatewayClient: Sendable {
             }
             return version
         } catch let error as BucketError where error.kind == .noObject || error.kind == .noBucket {
+            if before != nil, before == stored(), !request.hasReadStale {
+                world.fail(9, "a get denies an object of bucket \(bucket.name) that the site has")
+            }
             note(0, of: name, since: began)
             return 0
         }

@@ -137,7 +137,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
             world.tell(
                 "\(server.name) fails \("\(request.operation)".prefix(30)) in volume \(request.volume): \(error)"
             )
-            return .failure(error)
+            return .failure(world.site?.plant?.rewrite(error) ?? error)
         }
     }
 

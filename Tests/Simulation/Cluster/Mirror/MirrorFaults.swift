@@ -19,7 +19,12 @@ struct MirrorFaults {
     private let calmAt = Box<Ticks>(0)
     private let command = Box<Task<Void, Never>?>(nil)
 
-    init(_ mirror: MirrorWorld) { self.mirror = mirror }
+    private let hasBuckets: Bool
+
+    init(_ mirror: MirrorWorld, hasBuckets: Bool = false) {
+        self.mirror = mirror
+        self.hasBuckets = hasBuckets
+    }
 
     func run() throws {
         for site in mirror.sites {
@@ -27,7 +32,8 @@ struct MirrorFaults {
             let offset = world.chance(40) ? world.pick(-7200...7200) * second : 0
             for machine in site.world.machines { machine.clockOffset = offset }
         }
-        for _ in 0..<2 { strike(.newVolume, mirror.a) }
+        for _ in 0..<(hasBuckets ? 1 : 2) { strike(.newVolume, mirror.a) }
+        if hasBuckets { try MirrorGateways.start(in: mirror) }
         try disturb(for: 2, [])
         try mirror.follow()
         let chosen = Fault.allCases.filter { $0 != .switchover && world.chance(60) }
@@ -40,7 +46,7 @@ struct MirrorFaults {
             try disturb(
                 for: 30, chosen + Array(repeating: .switchover, count: 1 + chosen.count / 2))
         case 2: try split(lasting)
-        default: try rollBack(lasting)
+        default: try hasBuckets ? split(lasting) : rollBack(lasting)
         }
         try calm()
         if mirror.primary == nil,
@@ -54,10 +60,15 @@ struct MirrorFaults {
         try disturb(for: 1, [])
         try calm()
         try mirror.awaitSync()
+        try mirror.gateways?.finish(on: standby)
     }
 
     private func split(_ faults: [Fault]) throws {
         try disturb(for: world.pick(5...20), faults)
+        if hasBuckets, world.chance(70) {
+            mirror.gateways?.holdBackCopies(to: mirror.b, for: 5 * second)
+            try disturb(for: 2, [])
+        }
         mirror.a.cutUntil = world.now + world.pick(0...12) * second
         try disturb(for: world.pick(0...3), [])
         mirror.b.cutUntil = 0
@@ -106,7 +117,8 @@ struct MirrorFaults {
         guard try !mirror.awaitSync(allowingDispute: true),
             let standby = mirror.primary.map(mirror.partner)
         else { return }
-        mirror.count(world.seed % 4 == 3 ? "disputes after a rollback" : "needless disputes")
+        mirror.count(
+            world.seed % 4 == 3 && !hasBuckets ? "disputes after a rollback" : "needless disputes")
         try settle(standby)
         try mirror.awaitSync()
     }
@@ -114,8 +126,11 @@ struct MirrorFaults {
     private func calm() throws {
         try mirror.wait(for: "all changes and commands to end") {
             command.value == nil && mirror.ledger.versions.reversed().allSatisfy(\.hasEnded)
+                && mirror.gateways?.isIdle != false
         }
-        try mirror.run(for: max(0, max(calmAt.value, mirror.a.cutUntil) - world.now) + 2 * second)
+        let refusals = mirror.sites.flatMap { [$0.refusesNamesUntil, $0.refusesChunksUntil] }
+        let end = refusals.reduce(max(calmAt.value, mirror.a.cutUntil), max)
+        try mirror.run(for: max(0, end - world.now) + 2 * second)
     }
 
     private func disturb(for seconds: Int, _ faults: [Fault]) throws {
@@ -125,6 +140,7 @@ struct MirrorFaults {
             for site in mirror.sites
             where site.state.role.servesClients || world.chance(site.state.role == .fenced ? 70 : 5)
             { sendChange(to: site) }
+            mirror.gateways?.sendRequests()
             if world.chance(12), let fault = world.pick(from: faults) {
                 strike(fault, mirror.sites[world.pick(0...1)])
             }
@@ -133,7 +149,8 @@ struct MirrorFaults {
 
     private func sendChange(to site: SimulatedSite, mayDelete: Bool = true) {
         let catalog = site.world.register.catalog
-        guard let id = world.pick(from: site.liveVolumes.filter { catalog[$0]?.stage != .creating })
+        guard !hasBuckets || world.chance(20),
+            let id = world.pick(from: site.fileVolumes.filter { catalog[$0]?.stage != .creating })
         else { return }
         // Clients know only the ids that were assigned before a split, or by their own site.
         let known = mirror.ledger.files.filter { file in
@@ -185,12 +202,15 @@ struct MirrorFaults {
         case .vacuum: _ = cluster.command(.vacuum, id, machine)
         case .move: _ = cluster.command(.move, id, machine)
         case .newVolume:
-            guard site.state.role.servesClients, site.liveVolumes.count < 5 else { return }
+            guard site.state.role.servesClients, site.fileVolumes.count < (hasBuckets ? 3 : 5)
+            else { return }
             let replication = UInt8(world.pick(0...2))
             let ttl = world.chance(25) ? TimeToLive(minutes: 1440) : .none
             _ = mirror.spawn { _ = try? await mirror.createVolume(on: site, replication, ttl: ttl) }
         case .deletedVolume:
-            if site === mirror.primary, site.liveVolumes.count > 1, cluster.submit(.delete, id) {
+            if site === mirror.primary, site.fileVolumes.count > 1, site.fileVolumes.contains(id),
+                cluster.submit(.delete, id)
+            {
                 mirror.ledger.deletedVolumes.insert(id)
             }
         case .switchover: switchOver(to: site, killedAfter: world.chance(30) ? duration / 2 : nil)

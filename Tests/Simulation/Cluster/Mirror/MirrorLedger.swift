@@ -232,6 +232,16 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
         if let version = version(in: piece) { unsynced.append(version) }
     }
 
+    func save(
+        _ bytes: ByteBuffer, at offset: UInt64, of object: ResolvedObject, isFromPrimary: Bool
+    ) {
+        mirror.gateways?.checker.save(bytes, at: offset, of: object)
+    }
+
+    func note(_ resolution: Resolution, of object: ResolvedObject) {
+        mirror.count("objects resolved as \(resolution)")
+    }
+
     func sync() { for version in exchange(&unsynced, with: []) { version.isReleased = true } }
 
     func note(_ resolution: Resolution, of file: FileID) {

@@ -64,6 +64,7 @@ struct MirrorOperator {
                 return try await refill.run(refill.plan(for: ids), output: mirror.ledger).failures
             }
             if !failures.isEmpty { mirror.fail(6, "refill fails: \(failures)") }
+            if site === mirror.primary { try mirror.gateways?.endRefill(on: site) }
         default: return false
         }
         return true

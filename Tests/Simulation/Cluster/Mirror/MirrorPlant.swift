@@ -1,4 +1,5 @@
 import Allocation
+import BucketMessages
 import Model
 import ReplicaControl
 import Synchronization
@@ -20,7 +21,11 @@ enum MirrorPlant: CaseIterable {
     case admitsEveryVolume, ageIsLost, baseIsLost, holdIsIgnored
     case copyRestartsTTL, deleteTakesChunks
     case adviceAppliesDeletes, vacuumKeepsTombstones, promotionForgetsKeys, refillIgnoresDeletion
+    case bucketsAreOrdinary, dataLooksCopied, missingChunkIsAbsent, takeoverSkipsCheck
+    case takeoverKeepsUploads, sweepsBeforeResolve, repairIsAChange
 
+    /// What hides a bucket's collection from the mirror.
+    static let disguise = "hidden-"
     private static let forever = Duration.seconds(1_000_000)
 
     func rewrite(_ command: inout [String]) {
@@ -55,6 +60,11 @@ enum MirrorPlant: CaseIterable {
             for index in overview.rows.entries.indices {
                 overview.rows.entries[index].members = site.world.machines.map(\.directory)
             }
+        case .bucketsAreOrdinary:
+            for index in overview.rows.entries.indices {
+                overview.rows.entries[index].collection =
+                    Self.disguise + overview.rows.entries[index].collection
+            }
         case .baseIsLost:
             for index in overview.rows.entries.indices { overview.rows.entries[index].base = nil }
         case .missingRowIsDeleted:
@@ -72,7 +82,25 @@ enum MirrorPlant: CaseIterable {
         }
     }
 
-    func rewrite(_ entry: inout ReplicaEntry) {
+    func rewrite(_ request: HostRequest) -> HostRequest {
+        guard self == .repairIsAChange,
+            case .change(let key, let expected, var new?) = request.operation,
+            new.tag == new.repairTag
+        else { return request }
+        var request = request
+        new.tag = ~new.tag
+        request.operation = .change(key, expected: expected, new: new)
+        return request
+    }
+
+    func rewrite(_ error: BucketError) -> BucketError {
+        self == .missingChunkIsAbsent && error.kind == .failed ? BucketError(.noObject, "") : error
+    }
+
+    func rewrite(_ entry: inout ReplicaEntry, at site: SimulatedSite) {
+        if self == .dataLooksCopied, site.holdsChunks(entry.volume) {
+            entry.digest = ReplicaDigest()
+        }
         if self == .excludedSource { entry.isCurrent = true }
         if self == .fenceBeforeDrain { entry.isBusy = false }
     }

@@ -29,27 +29,13 @@ import Testing
         sourceLocation: SourceLocation = #_sourceLocation,
         _ script: @escaping @Sendable (MirrorWorld, [FileID]) throws -> Void
     ) {
-        for (plant, invariant) in [(nil, nil)]
-            + plants.map({ (Optional($0.key), Optional($0.value)) })
-        {
-            let violation = Box<Violation?>(nil)
-            // The world runs tasks, and the test's own thread is inside one already.
-            BackgroundThread {
-                violation.value =
-                    MirrorWorld(seed: 1, plant: plant).play { m in
-                        try m.perform { try await m.createVolume(on: m.a, replication, ttl: ttl) }
-                        let files = try (0..<3).map { _ in try m.upload(to: m.a) }
-                        try m.follow()
-                        try m.awaitSync()
-                        try m.run(for: 12 * second)
-                        try script(m, files)
-                    }.violation
-            }.join()
-            let text =
-                "\(plant.map { "planted bug \($0)" } ?? "no bug"): \(violation.value?.description ?? "no violation")"
-            if plant != nil { print(text.prefix(200)) }
-            #expect(
-                violation.value?.invariant == invariant, "\(text)", sourceLocation: sourceLocation)
+        MirrorWorld.play(catching: plants, sourceLocation: sourceLocation) { m in
+            try m.perform { try await m.createVolume(on: m.a, replication, ttl: ttl) }
+            let files = try (0..<3).map { _ in try m.upload(to: m.a) }
+            try m.follow()
+            try m.awaitSync()
+            try m.run(for: 12 * second)
+            try script(m, files)
         }
     }
 
@@ -398,7 +384,28 @@ import Testing
 }
 
 extension MirrorWorld {
-    fileprivate func expect(_ isMet: Bool, line: Int = #line) throws {
+    /// Runs a script, which must pass, and once for each plant, which must break its invariant.
+    static func play(
+        catching plants: KeyValuePairs<MirrorPlant, Int>, sourceLocation: SourceLocation,
+        _ script: @escaping @Sendable (MirrorWorld) throws -> Void
+    ) {
+        for (plant, invariant) in [(nil, nil)]
+            + plants.map({ (Optional($0.key), Optional($0.value)) })
+        {
+            let violation = Box<Violation?>(nil)
+            // The world runs tasks, and the test's own thread is inside one already.
+            BackgroundThread {
+                violation.value = MirrorWorld(seed: 1, plant: plant).play(script).violation
+            }.join()
+            let text =
+                "\(plant.map { "planted bug \($0)" } ?? "no bug"): \(violation.value?.description ?? "no violation")"
+            if plant != nil { print(text.prefix(200)) }
+            #expect(
+                violation.value?.invariant == invariant, "\(text)", sourceLocation: sourceLocation)
+        }
+    }
+
+    func expect(_ isMet: Bool, line: Int = #line) throws {
         guard isMet else {
             throw World.Unmet(description: "line \(line): \(sites.compactMap(\.status))")
         }

@@ -17,6 +17,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     private(set) lazy var b = SimulatedSite(
         "B", World(seed: ~world.seed, hasErasure: world.hasErasure, timeline: world.timeline), self)
     private(set) lazy var ledger = MirrorLedger(self)
+    /// `nil` in a run without buckets.
+    var gateways: MirrorGateways?
     private(set) var processes: [Task<Void, Never>] = []
     private(set) var isResolving = false
     /// The number of bytes that follow the version's number in each upload.
@@ -61,6 +63,13 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
             }
         }
         for site in sites { site.end() }
+        gateways = nil
+        if world.buckets != nil {
+            for (name, count) in b.world.coverage.counts
+            where name.contains("name") || name.contains("swept") {
+                world.coverage.count(name, count)
+            }
+        }
         return world
     }
 
@@ -72,7 +81,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         while !hasHappened(), world.timeline.step() {
             if world.timeline.hasSpun { fail(0, "a task spins") }
             if world.now > deadline { fail(6, "expected \(what): \(sites.compactMap(\.status))") }
-            if let violation = world.violation ?? b.world.violation { throw violation }
+            world.violation = world.violation ?? b.world.violation
+            if let violation = world.violation { throw violation }
         }
     }
 
@@ -103,6 +113,7 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     private func check() {
         guard !ledger.hasSplit else { return }
         if sites.allSatisfy({ $0.state.role == .primary }) { fail(3, "both sites are primaries") }
+        gateways?.checker.checkOneBucketOfEachName()
         if let primary { ledger.check(primary, asOf: .max, invariant: 3) }
         guard let standby = sites.first(where: { $0.state.role == .standby }),
             let lag = sites.compactMap({ $0.status?.lag }).min()
@@ -117,9 +128,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         async throws -> VolumeID
     {
         guard let leader = site.world.leader else { throw CancellationError() }
-        let id = site.world.register.maxVolumeID + 1
         let servers = leader.connections.compactMap(\.server)
-        site.world.propose(.raiseMaxVolumeID(id))
+        let id = site.newVolumeID()
         try await LeaderResources(site: site, leader: leader).create(
             id, ttl: ttl, replication: replication, among: servers)
         return id
@@ -178,6 +188,7 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
     func switchover(to site: SimulatedSite, timeout: Int = 60) async throws {
         try await Switchover(to: site, from: partner(of: site), timeout: .seconds(timeout), self)
             .run()
+        gateways?.checker.checkData(on: site, except: [], invariant: 10)
     }
 
     func force(_ site: SimulatedSite) throws {
@@ -188,8 +199,10 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         }
         ledger.hasSplit = true
         split = split ?? (stored.min() ?? 0, world.now)
+        gateways?.checker.beginTakeover(by: site)
         try perform { [self] in try await SiteRoles(site, self).force() }
         count("forced promotions")
+        try gateways?.endTakeover(on: site)
     }
 
     /// Resolves a site; only the files that a dry run has listed may be discarded.
@@ -200,6 +213,8 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
         isResolving = true
         ledger.hasSplit = true
         defer { isResolving = false }
+        let before = gateways?.checker.beginResolution(of: site)
+        var promotedAt: UInt64?
         for isDryRun in keeps ? [false] : [true, false] {
             let summary = try perform { [self] in
                 var options = Resolver.Options(choice)
@@ -210,7 +225,10 @@ final class MirrorWorld: MirrorEnvironment, @unchecked Sendable {
                 return try await resolver.run()
             }
             if !summary.failures.isEmpty { fail(6, "resolve fails: \(summary.failures)") }
+            promotedAt = summary.promotedAt
         }
+        if let before { gateways?.checker.checkResolution(before, choice) }
+        try gateways?.endResolution(on: partner(of: site), promotedAt: promotedAt)
         guard let split = split.take(), keeps else { return }
         ledger.checkResolution(
             on: partner(of: site), syncedAt: split.syncedAt, forcedAt: split.forcedAt)

@@ -21,6 +21,9 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     var cutUntil: Ticks = 0
     var stallUntil: Ticks = 0
     var noiseUntil: Ticks = 0
+    /// Until these times, the site takes no copies of names, or of chunks.
+    var refusesNamesUntil: Ticks = 0
+    var refusesChunksUntil: Ticks = 0
     /// How long the next copy is under way.
     var nextCopyDelay: Ticks?
     /// The note in the masters' state.
@@ -51,12 +54,28 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
         world.oracle.ids.filter { world.register.catalog[$0].map { $0.stage != .deleted } ?? false }
     }
 
+    /// The live volumes that belong to no bucket.
+    var fileVolumes: [VolumeID] { liveVolumes.filter { world.name(of: $0).collection.isEmpty } }
+
     /// Returns the servers whose replicas must have every acknowledged change.
     func currentServers(of id: VolumeID) -> [Server] {
         world.servers(with: id).filter {
             world.register.catalog[id]?.members.contains($0.machine.directory) == true
                 && $0.status(id)?.isCurrent == true
         }
+    }
+
+    func holdsNames(_ id: VolumeID) -> Bool { BucketName.holdsNames(world.name(of: id).collection) }
+
+    func holdsChunks(_ id: VolumeID) -> Bool {
+        BucketName(dataCollection: world.name(of: id).collection) != nil
+    }
+
+    func newVolumeID() -> VolumeID {
+        let id = world.register.maxVolumeID + 1
+        world.propose(.raiseMaxVolumeID(id))
+        world.oracle.list(id)
+        return id
     }
 
     func end() { services = [:] }
@@ -191,7 +210,7 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
         try await call(on: server) { [self] in
             var changes = try service(server).feed.changes(after: cursor)
             for index in changes.replicas.entries.indices {
-                plant?.rewrite(&changes.replicas.entries[index])
+                plant?.rewrite(&changes.replicas.entries[index], at: self)
             }
             return changes
         }
@@ -213,6 +232,14 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
             return try await call(on: server, timeout: 300 * second, delay: nextCopyDelay.take()) {
                 [self] in
                 let service = try service(server)
+                let id = request.volume
+                if world.now
+                    < (holdsNames(id)
+                        ? refusesNamesUntil : holdsChunks(id) ? refusesChunksUntil : 0)
+                {
+                    throw StepError(.unreachable, "the link broke")
+                }
+                mirror.gateways?.checker.checkCopy(request, to: self)
                 return try await service.intake.take(
                     plant?.rewrite(request, at: service.server) ?? request)
             }
@@ -257,22 +284,30 @@ struct LeaderResources: SiteResources {
     }
 
     func createVolume(_ entry: CatalogEntry) async throws(StepError) {
+        let collection = String(entry.collection.trimmingPrefix(MirrorPlant.disguise))
+        let isRaised = BucketName.holdsNames(collection) && site.replication == 1
         try await create(
-            entry.volume, ttl: entry.ttl, replication: site.replication,
+            entry.volume, in: collection, ttl: entry.ttl,
+            replication: isRaised ? 2 : site.replication,
             among: leader.map.connectedServers.shuffled(using: &world.generator))
     }
 
     func create(
-        _ id: VolumeID, ttl: TimeToLive, replication: UInt8, among servers: [ConnectedServer]
+        _ id: VolumeID, in collection: String = "", ttl: TimeToLive, replication: UInt8,
+        among servers: [ConnectedServer]
     ) async throws(StepError) {
         let info = VolumeInfo(
-            id: id, collection: "", replication: .init(stored: replication), ttl: ttl, diskType: "")
+            id: id, collection: collection, replication: .init(stored: replication), ttl: ttl,
+            diskType: "")
         let chosen = servers.filter { !leader.map.volumes(on: $0.key).contains(id) }.prefix(
             info.replication.copies)
         guard chosen.count == info.replication.copies else {
             throw StepError(.refused, "too few servers")
         }
         world.oracle.list(id)
+        if (world.register.catalog[id]?.stage ?? .deleted) == .deleted {
+            world.buckets?.collections[id] = collection
+        }
         let job = try? await Executor(leader).perform(
             .create(info, on: chosen.map(\.key), preallocate: 0, timeout: .seconds(5)), for: id)
         guard let job, job.failure == nil else {
