@@ -265,6 +265,11 @@ let package = Package(
         .target(name: "CPosix", path: "Sources/C/CPosix"),
         .target(name: "CRuntime", path: "Sources/C/CRuntime"),
 
+        // MARK: Examples
+        .executableTarget(
+            name: "shelf", dependencies: ["Needles"], path: "examples/shelf", exclude: ["README.md"]
+        ),
+
         // MARK: Tests
         tests("AccessTests", ["Access", "Digests", "Sockets"]),
         tests("AdminDocumentsTests", ["AdminDocuments", "Model", "ReplicaControl"]),

@@ -10,7 +10,7 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     case readOnly(VolumeID, reason: String)
     /// The key exists with another cookie.
     case cookieMismatch(VolumeID, NeedleKey, UInt32)
-    /// A ``NeedleCondition`` rejected the change.
+    /// The key does not meet the condition of the change.
     case conditionFailed(VolumeID, NeedleKey)
     /// No such needle.
     case notFound(VolumeID, NeedleKey)
@@ -57,6 +57,9 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .volumeFull(let volume, let size):
             "volume \(volume) is full: its index can address at most \(size) bytes"
         case .overloaded(let volume): "volume \(volume): too many pending writes, try again"
+        case .damaged(let volume, NeedleError.gapMarker, _, NeedleError.embeddedGap):
+            "volume \(volume) lost part of its data, which may have held a change of this key: "
+                + "restore its files from a backup, or accept the loss with setReadOnly(nil)"
         case .damaged(let volume, NeedleError.gapMarker, _, _):
             "volume \(volume) lost part of its data, which may have held a change of this file: "
                 + "weed status says how to restore the volume or accept the loss"
@@ -78,6 +81,21 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
                 + (pid.map { "pid \($0)" } ?? "another process")
                 + "; stop it first, or choose another directory"
         case .invalid(let text): text
+        }
+    }
+
+    /// The error of a scan or a stream whose task was cancelled; compare with `==`.
+    public static let cancelled = NeedleError.invalid("the task was cancelled")
+
+    /// The `errno` of the system call that caused this error, or `nil` if there is none.
+    public var errorNumber: CInt? {
+        // The released cases hold only text, in which a failed call is followed by `errno 5`.
+        switch self {
+        case .io(let text), .diskFull(let text), .index(_, let text), .readOnly(_, let text):
+            let words = text.split { " ():".contains($0) }
+            let last = zip(words, words.dropFirst()).reversed().first { $0.0 == "errno" }
+            return last.flatMap { CInt($0.1) }
+        default: return nil
         }
     }
 
@@ -106,6 +124,15 @@ public enum NeedleError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Returns the error for a key whose newest record may have been lost in a damaged range.
     static func mayBeOutdated(in volume: VolumeID) -> NeedleError {
         .damaged(volume, offset: gapMarker, expected: "every change", found: "a lost range")
+    }
+
+    /// Marks the error about a gap whose advice is a call instead of a command.
+    private static let embeddedGap = "a lost range in an embedded store"
+
+    /// This error with advice for a program that has no server.
+    var forEmbedder: NeedleError {
+        guard case .damaged(let volume, Self.gapMarker, let expected, _) = self else { return self }
+        return .damaged(volume, offset: Self.gapMarker, expected: expected, found: Self.embeddedGap)
     }
 
     /// Whether a read was refused because its result may be outdated; the record itself is intact.

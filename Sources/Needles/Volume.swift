@@ -48,6 +48,10 @@ struct VolumeEnvironment: Sendable {
     var bases: BaseProvider?
     /// Threads that may wait for a base; `nil` if the volume is opened outside a store.
     var baseReaders: WorkerPool?
+    /// Threads for the async calls; if it is `nil`, they use ``maintainers``.
+    var readers: ReaderThreads?
+    /// The bytes that the async calls read or write at a time; simulations use fewer.
+    var pieceBytes = 1 << 20
     var rebaseRules = RebaseRules()
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void

@@ -45,9 +45,24 @@ extension Volume {
                 isCompressed: needle.isCompressed)
         }
 
+        var isEmpty: Bool { self == Metadata() }
+
+        /// Throws unless a value of `length` bytes can be stored with this metadata.
+        func checkValue(length: Int, key: NeedleKey, cookie: UInt32) throws(NeedleError) {
+            guard key != 0 || cookie != 0 else {
+                throw .invalid("key 0 cannot be stored without a cookie: use a nonzero key")
+            }
+            guard length <= Record.largestSize else {
+                throw .invalid("a value of \(length) bytes exceeds the limit of 2 GiB: split it")
+            }
+            guard length > 0 || isEmpty else {
+                throw .invalid("an empty value cannot have metadata")
+            }
+        }
+
         /// Returns the content to write; throws if a field cannot be stored in full.
-        func content(_ body: ByteBuffer) throws(NeedleError) -> NeedleContent {
-            var content = NeedleContent(body: .bytes(body), name: name, mime: contentType)
+        func content(_ body: NeedleContent.Body) throws(NeedleError) -> NeedleContent {
+            var content = NeedleContent(body: body, name: name, mime: contentType)
             if !attributes.isEmpty {
                 let encoder = JSONEncoder()
                 encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -89,12 +104,13 @@ extension Volume {
         /// a large file.
         public let isChunkManifest: Bool
 
-        init(_ needle: StoredNeedle, decompressing: Bool) throws(NeedleError) {
+        init(_ loaded: LoadedValue, decompressed: Bool) {
+            let needle = loaded.needle
             var metadata = Metadata(needle)
-            if decompressing { metadata.isCompressed = false }
+            if decompressed { metadata.isCompressed = false }
             key = needle.id
             cookie = needle.cookie
-            value = try needle.value(decompressing: decompressing)
+            value = loaded.bytes
             self.metadata = metadata
             isChunkManifest = needle.isChunkManifest
         }

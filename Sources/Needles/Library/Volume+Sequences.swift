@@ -1,3 +1,5 @@
+import Bytes
+import Locks
 public import Model
 
 extension Volume {
@@ -10,7 +12,7 @@ extension Volume {
 
     /// Returns the values of a key range with their metadata, in key order.
     ///
-    /// Values are loaded one at a time, and cookies are not checked. With `decompressing`, a value
+    /// Small values are read in pages, and cookies are not checked. With `decompressing`, a value
     /// that is stored as gzip is decompressed.
     public func entries(
         in range: some RangeExpression<NeedleKey> = NeedleKey.min..., decompressing: Bool = false
@@ -22,6 +24,8 @@ extension Volume {
     ///
     /// This is not a snapshot: a key that is written or removed during iteration may or may not
     /// appear. Every other key appears exactly once, even across a compaction.
+    ///
+    /// The sequence throws ``NeedleError/cancelled`` if its task is cancelled.
     public struct Keys: AsyncSequence, Sendable {
         /// The number of index entries per page.
         static let pageSize = 4096
@@ -31,34 +35,25 @@ extension Volume {
 
         /// Starts at the lowest key.
         public func makeAsyncIterator() -> AsyncIterator {
-            AsyncIterator(volume: volume, rest: range)
+            AsyncIterator(cursor: IndexCursor(volume, range))
         }
 
         /// Reads the index page by page, and holds nothing open in between.
         public struct AsyncIterator: AsyncIteratorProtocol {
-            let volume: Volume
-            var rest: ClosedRange<NeedleKey>?
-            var page: ArraySlice<NeedleKey> = []
+            var cursor: IndexCursor
 
             /// The next key; `nil` at the end, and after an error.
             public mutating func next() async throws(NeedleError) -> NeedleKey? {
-                while page.isEmpty, let range = rest {
-                    rest = nil
-                    let entries = try await volume.offloaded { [volume] () throws(NeedleError) in
-                        try volume.repairingIndex { () throws(NeedleError) in
-                            try volume.summarizedPage(range, limit: Keys.pageSize).entries
-                        }
-                    }
-                    // This follows the read, which may have rebuilt the index and met a gap.
-                    if volume.hasDoubtfulKeys { throw .mayBeOutdated(in: volume.id) }
-                    page = entries.filter { !$0.entry.isDeleted }.map(\.key)[...]
-                    if entries.count == Keys.pageSize, let last = entries.last?.key,
-                        last < range.upperBound
-                    {
-                        rest = last + 1...range.upperBound
-                    }
-                }
-                return page.popFirst()
+                try await next(isolation: nil)
+            }
+
+            /// Like ``next()``, but stays on the caller's actor within a page.
+            public mutating func next(
+                isolation actor: isolated (any Actor)?
+            ) async throws(NeedleError) -> NeedleKey? {
+                try cursor.checkCancellation()
+                if cursor.page.isEmpty { try await cursor.fill(isolation: actor) }
+                return cursor.page.popFirst()?.key
             }
         }
     }
@@ -70,30 +65,56 @@ extension Volume {
 
         /// Starts at the lowest key.
         public func makeAsyncIterator() -> AsyncIterator {
-            AsyncIterator(keys: keys.makeAsyncIterator(), decompressing: decompressing)
+            AsyncIterator(
+                cursor: IndexCursor(keys.volume, keys.range),
+                loader: ValueLoader(volume: keys.volume, decompressing: decompressing))
         }
 
-        /// Reads each value when it is asked for.
+        /// Reads neighbouring records with one system call, and decodes each when it is asked for.
         public struct AsyncIterator: AsyncIteratorProtocol {
-            var keys: Keys.AsyncIterator
-            let decompressing: Bool
+            var cursor: IndexCursor
+            let loader: ValueLoader
+            var records = RecordPage()
 
             /// The next entry; `nil` at the end.
             ///
             /// Throws for a damaged value; the next call continues with the following key.
             public mutating func next() async throws(NeedleError) -> Entry? {
-                let volume = keys.volume
-                let decompressing = decompressing
-                while let key = try await keys.next() {
-                    let entry = try await volume.offloaded { () throws(NeedleError) -> Entry? in
-                        guard let cookie = try volume.cookie(of: key)?.cookie,
-                            let needle = try volume.read(key, cookie: cookie)
-                        else { return nil }
-                        return try Entry(needle, decompressing: decompressing)
+                try await next(isolation: nil)
+            }
+
+            /// Like ``next()``, but stays on the caller's actor within a page.
+            public mutating func next(
+                isolation actor: isolated (any Actor)?
+            ) async throws(NeedleError) -> Entry? {
+                while true {
+                    try cursor.checkCancellation()
+                    if records.isExhausted { try await readRecords(isolation: actor) }
+                    guard let file = cursor.page.popFirst() else { return nil }
+                    let value: LoadedValue?
+                    switch records.decode(file, with: loader) {
+                    case .found(let found): value = found
+                    case .absent: value = nil
+                    case .undecided: value = try await loader.load(file.key, cookie: nil)
                     }
-                    if let entry { return entry }
+                    if let value { return Entry(value, decompressed: loader.decompressing) }
                 }
-                return nil
+            }
+
+            private mutating func readRecords(
+                isolation actor: isolated (any Actor)?
+            ) async throws(NeedleError) {
+                while true {
+                    try await cursor.fill(isolation: actor)
+                    if cursor.page.isEmpty { return }
+                    let volume = cursor.volume
+                    let current = volume.state.withLock { $0.isClosed ? nil : $0.generation }
+                    if let current, current.number == cursor.generation {
+                        return await records.read(
+                            cursor.page, in: current.data, of: volume, isolation: actor)
+                    }
+                    cursor.discardPage()
+                }
             }
         }
     }

@@ -1,4 +1,5 @@
 import Bytes
+import Locks
 public import Model
 import Platform
 
@@ -22,20 +23,55 @@ extension Volume {
     public func put(
         _ bytes: [UInt8], at key: NeedleKey, cookie: UInt32 = 0, metadata: Metadata
     ) async throws(NeedleError) -> WriteReceipt {
-        guard key != 0 || cookie != 0 else {
-            throw .invalid("key 0 cannot be stored without a cookie: use a nonzero key")
+        try await put(bytes, at: key, cookie: cookie, metadata: metadata, if: .always)
+    }
+
+    /// Stores any collection of bytes, such as `Data` or a slice, if the key meets a condition.
+    ///
+    /// Throws ``NeedleError/conditionFailed(_:_:)`` if it does not.
+    @discardableResult @_disfavoredOverload
+    public func put(
+        _ bytes: some Collection<UInt8>, at key: NeedleKey, cookie: UInt32 = 0,
+        metadata: Metadata = Metadata(), if condition: Condition = .always
+    ) async throws(NeedleError) -> WriteReceipt {
+        let length = bytes.count
+        return try await store(length, inMemory: length, key, cookie, metadata, condition) {
+            .bytes(ByteBuffer(bytes: bytes))
         }
-        if metadata != Metadata() {
-            guard !bytes.isEmpty else { throw .invalid("an empty value cannot have metadata") }
-            guard info.version > 1 else {
-                throw .invalid("volume \(id) has format version 1, which stores no metadata")
-            }
+    }
+
+    /// Stores the bytes of a span, if the key meets a condition.
+    @discardableResult
+    public func put(
+        _ bytes: RawSpan, at key: NeedleKey, cookie: UInt32 = 0, metadata: Metadata = Metadata(),
+        if condition: Condition = .always
+    ) async throws(NeedleError) -> WriteReceipt {
+        let length = bytes.byteCount
+        return try await store(length, inMemory: length, key, cookie, metadata, condition) {
+            .bytes(ByteBuffer(copying: bytes))
         }
-        let size = bytes.count + OperationQueue.overheadBytes
+    }
+
+    /// Checks a put, waits for room in the queue, and only then asks for the body.
+    func store(
+        _ length: Int, inMemory: Int, _ key: NeedleKey, _ cookie: UInt32, _ metadata: Metadata,
+        _ condition: Condition, body: () -> NeedleContent.Body
+    ) async throws(NeedleError) -> WriteReceipt {
+        try metadata.checkValue(length: length, key: key, cookie: cookie)
+        if !metadata.isEmpty { try requireMetadataSupport() }
+        let size = inMemory + OperationQueue.overheadBytes
         await admission.enter(size)
         defer { admission.leave(size) }
-        let content = try metadata.content(ByteBuffer(bytes: bytes))
-        return try await commit { write(key, cookie: cookie, content, completion: $0) }
+        let content = try metadata.content(body())
+        return try await submit {
+            write(key, cookie: cookie, content, condition: condition.test, completion: $0)
+        }
+    }
+
+    func requireMetadataSupport() throws(NeedleError) {
+        guard info.version > 1 else {
+            throw .invalid("volume \(id) has format version 1, which stores no metadata")
+        }
     }
 
     /// Returns the value of a key after verifying its checksum, or `nil` if there is none.
@@ -49,9 +85,8 @@ extension Volume {
     public func value(
         at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool
     ) async throws(NeedleError) -> [UInt8]? {
-        try await reading(key, cookie: cookie, isSlow: { decompressing && $0.isCompressed }) {
-            needle throws(NeedleError) in try needle.value(decompressing: decompressing)
-        }
+        try await ValueLoader(volume: self, decompressing: decompressing)
+            .load(key, cookie: cookie)?.bytes
     }
 
     /// Returns the value of a key with its metadata, or `nil` if there is no value.
@@ -60,9 +95,8 @@ extension Volume {
     public func entry(
         at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool = false
     ) async throws(NeedleError) -> Entry? {
-        try await reading(key, cookie: cookie, isSlow: { decompressing && $0.isCompressed }) {
-            needle throws(NeedleError) in try Entry(needle, decompressing: decompressing)
-        }
+        try await ValueLoader(volume: self, decompressing: decompressing)
+            .load(key, cookie: cookie).map { Entry($0, decompressed: decompressing) }
     }
 
     /// The metadata of the value under a key; `nil` when there is no value.
@@ -71,7 +105,19 @@ extension Volume {
     public func metadata(
         at key: NeedleKey, cookie: UInt32 = 0
     ) async throws(NeedleError) -> Metadata? {
-        try await reading(key, cookie: cookie, isSlow: { _ in false }) { Metadata($0) }
+        try await findNeedle(key, cookie: cookie, extent: .whole).map { Metadata($0) }
+    }
+
+    /// Returns whether a key has a value, without reading the data of a large one.
+    public func contains(_ key: NeedleKey, cookie: UInt32 = 0) async throws(NeedleError) -> Bool {
+        try await size(at: key, cookie: cookie) != nil
+    }
+
+    /// Returns the number of stored bytes, or `nil` if there is no value.
+    ///
+    /// The data of a value above 64 KiB is neither read nor verified.
+    public func size(at key: NeedleKey, cookie: UInt32 = 0) async throws(NeedleError) -> Int? {
+        try await findNeedle(key, cookie: cookie, extent: .metadata).map { Int($0.length) }
     }
 
     /// Deletes the value of a key, and returns whether there was one.
@@ -84,7 +130,7 @@ extension Volume {
         await admission.enter(OperationQueue.overheadBytes)
         defer { admission.leave(OperationQueue.overheadBytes) }
         do throws(NeedleError) {
-            let _: UInt32 = try await commit { delete(key, cookie: cookie, completion: $0) }
+            let _: UInt32 = try await submit { delete(key, cookie: cookie, completion: $0) }
             return true
         } catch {
             guard case .notFound = error else { throw error }
@@ -97,22 +143,32 @@ extension Volume {
     ///
     /// Reads and writes go on meanwhile. Needs free space for a copy of the live values.
     public func vacuum() async throws(NeedleError) {
-        // Use a dedicated thread: this can take minutes, and reads need the shared pool.
-        let thread = WorkerPool(name: "vacuum", count: 1)
-        defer { withExtendedLifetime(thread) {} }
-        try await offloaded(to: thread) { () throws(NeedleError) in
+        try await WorkerPool.performAlone("vacuum") { () throws(NeedleError) in
             try self.compact()
             try self.commitCompaction()
         }
     }
 
+    /// Makes every change that has returned durable, whatever the store's ``SyncMode``.
+    ///
+    /// Throws if this or an earlier sync has failed, because changes may then be lost.
+    public func sync() async throws(NeedleError) {
+        try await offloaded { () throws(NeedleError) in
+            if self.committer.isClosed { throw .closed(self.id) }
+            try self.makeDurable()
+            if let fault = self.state.withLock({ $0.restrictions[.fault] }) {
+                throw .readOnly(self.id, reason: fault.reason)
+            }
+        }
+    }
+
     /// Submits a change, and retries while the volume is overloaded.
-    private func commit<Value: Sendable>(
-        _ submit: (@escaping @Sendable (Result<Value, NeedleError>) -> Void) -> Void
+    func submit<Value: Sendable>(
+        _ start: (@escaping @Sendable (Result<Value, NeedleError>) -> Void) -> Void
     ) async throws(NeedleError) -> Value {
         while true {
             let result: Result<Value, NeedleError> = await withCheckedContinuation { waiter in
-                submit { waiter.resume(returning: $0) }
+                start { waiter.resume(returning: $0) }
             }
             guard case .failure(.overloaded) = result else { return try result.get() }
             // Either writers that bypass `admission` have filled the queue, or too many needles are
@@ -126,34 +182,24 @@ extension Volume {
         }
     }
 
-    /// Reads a needle and returns the result of `convert`, or `nil` if there is no needle.
-    ///
-    /// This runs on the caller's thread if the needle is small and cached, and `isSlow` returns
-    /// false for it. Otherwise it runs on a worker thread.
-    private func reading<Value: Sendable>(
-        _ key: NeedleKey, cookie: UInt32, isSlow: (StoredNeedle) -> Bool,
-        _ convert: @escaping @Sendable (StoredNeedle) throws(NeedleError) -> Value
-    ) async throws(NeedleError) -> Value? {
-        if case .found(let needle) = try readCached(key, cookie: cookie),
-            case .bytes = needle.body, !isSlow(needle)
-        {
-            return try convert(needle)
+    /// Reads a needle, on the caller's thread if it is small and cached.
+    func findNeedle(
+        _ key: NeedleKey, cookie: UInt32, extent: ReadExtent
+    ) async throws(NeedleError) -> StoredNeedle? {
+        switch try? readCached(key, cookie: cookie, includeDeleted: false, extent: extent) {
+        case .notFound?: return nil
+        case .found(let needle)?: if case .bytes = needle.body { return needle }
+        case .wouldBlock?, nil: break
         }
-        return try await offloaded { () throws(NeedleError) -> Value? in
-            guard let needle = try self.read(key, cookie: cookie) else { return nil }
-            return try convert(needle)
+        return try await offloaded { () throws(NeedleError) in
+            try self.read(key, cookie: cookie, streamsBase: false, extent: extent)
         }
     }
 
-    /// Runs blocking work on `pool`, by default the volume's maintenance threads.
+    /// Runs blocking work on the directory's ``ReaderThreads``.
     func offloaded<Value: Sendable>(
-        to pool: WorkerPool? = nil, _ work: @escaping @Sendable () throws(NeedleError) -> Value
+        _ work: @escaping @Sendable () throws(NeedleError) -> Value
     ) async throws(NeedleError) -> Value {
-        let result: Result<Value, NeedleError> = await withCheckedContinuation { waiter in
-            (pool ?? environment.maintainers).submit {
-                waiter.resume(returning: Result(catching: work))
-            }
-        }
-        return try result.get()
+        try await (environment.readers?.pool ?? environment.maintainers).perform(work)
     }
 }

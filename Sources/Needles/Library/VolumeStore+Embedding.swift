@@ -2,6 +2,7 @@ import Glibc
 public import Log
 public import Model
 import Locks
+import Platform
 
 extension VolumeStore {
     /// Opens the volumes in a directory, which is created if necessary.
@@ -16,6 +17,39 @@ extension VolumeStore {
         configuration.sync = sync
         configuration.openWaitSeconds = 1e9
         try self.init(configuration, logger: logger)
+    }
+
+    /// Opens a store like ``init(directory:sync:logger:)``, without blocking the caller's thread.
+    public static func open(
+        directory: String, sync: SyncMode = .always, logger: Logger = .silent
+    ) async throws(NeedleError) -> VolumeStore {
+        try await WorkerPool.performAlone("open") { () throws(NeedleError) in
+            try VolumeStore(directory: directory, sync: sync, logger: logger)
+        }
+    }
+
+    /// Opens a store like ``init(_:logger:)``, without blocking the caller's thread.
+    public static func open(
+        _ configuration: StoreConfiguration, logger: Logger = .silent
+    ) async throws(NeedleError) -> VolumeStore {
+        try await WorkerPool.performAlone("open") { () throws(NeedleError) in
+            try VolumeStore(configuration, logger: logger)
+        }
+    }
+
+    /// Returns a volume like ``openOrCreate(_:collection:)``, without blocking the caller's thread.
+    public func openVolume(
+        _ id: VolumeID, collection: String = ""
+    ) async throws(NeedleError) -> Volume {
+        try await WorkerPool.performAlone("open") { () throws(NeedleError) in
+            try self.openOrCreate(id, collection: collection)
+        }
+    }
+
+    /// Closes the store like ``close()``, without blocking the caller's thread.
+    public func shutdown() async {
+        // An async overload of `close` would break the released calls in async functions.
+        try? await WorkerPool.performAlone("close") { () throws(NeedleError) in self.close() }
     }
 
     /// Returns the volume with this id, creating it in `collection` if necessary.

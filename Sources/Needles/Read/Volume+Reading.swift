@@ -120,7 +120,8 @@ extension Volume {
         return error
     }
 
-    private func isReadable(
+    /// Returns whether a needle has the cookie and has not expired; throws if it is damaged.
+    func isReadable(
         _ needle: StoredNeedle, _ cookie: UInt32, _ entry: IndexEntry, in data: DataFile
     ) throws(NeedleError) -> Bool {
         if let verified = needle.verifiedCookie,

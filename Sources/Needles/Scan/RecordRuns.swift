@@ -34,9 +34,9 @@ enum RecordRuns {
     }
 
     /// Returns the number of entries in the first run, which is at least one, and the run's bytes.
-    private static func firstRun(of entries: ArraySlice<KeyedEntry>, in data: DataFile)
-        -> (count: Int, range: Range<UInt64>)
-    {
+    static func firstRun(
+        of entries: ArraySlice<KeyedEntry>, in data: DataFile, limit: UInt64 = longestRun
+    ) -> (count: Int, range: Range<UInt64>) {
         var count = 0
         var used = UInt64(0)
         var start = UInt64.max
@@ -47,7 +47,7 @@ enum RecordRuns {
             let last = max(end, entry.offset + length)
             guard entry.size <= UInt32(Volume.largeBodyBytes), !entry.isDeleted,
                 !data.isInBase(entry),
-                last - first <= min(longestRun, 2 * (used + length) + slack)
+                last - first <= min(limit, 2 * (used + length) + slack)
             else { break }
             count += 1
             used += length

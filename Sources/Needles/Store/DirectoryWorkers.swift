@@ -12,6 +12,9 @@ struct DirectoryWorkers: Sendable {
     let maintainers = WorkerPool(name: "maintain", upTo: 2)
     /// The thread for periodic syncs, free-space measurements and scheduling checkpoints.
     let ticker = WorkerPool(name: "tick", count: 1)
+    /// Ends the pause of ``ticker``, so that closing does not wait for the next tick.
+    let closing = Platform.Semaphore()
+    let readers = ReaderThreads()
 
     init(_ path: String, _ configuration: StoreConfiguration) {
         let monitor = configuration.stallTimeout.map {

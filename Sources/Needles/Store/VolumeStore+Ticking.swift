@@ -18,8 +18,9 @@ extension VolumeStore {
     func beginTicking() {
         for number in workers.indices where space.failures[number] == nil {
             let watch = DirectoryWatch(number, of: self)
+            let closing = workers[number].closing
             workers[number].ticker.submit { [table, space, configuration, logger] in
-                VolumeStore.tick(number, table, space, configuration, watch, logger)
+                VolumeStore.tick(number, table, space, configuration, watch, closing, logger)
             }
         }
         SystemThread.detach(name: "watch") { [table, monitors, bypass, logger] in
@@ -42,7 +43,7 @@ extension VolumeStore {
     /// Runs one directory's periodic syncs, space checks and checkpoints until the store closes.
     private static func tick(
         _ number: Int, _ table: Table, _ space: DirectorySpace, _ configuration: StoreConfiguration,
-        _ watch: DirectoryWatch?, _ logger: Logger
+        _ watch: DirectoryWatch?, _ closing: Platform.Semaphore, _ logger: Logger
     ) {
         var pause = tickMilliseconds
         if case .interval(let milliseconds) = configuration.sync {
@@ -61,7 +62,7 @@ extension VolumeStore {
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {
-            usleep(UInt32(pause) * 1000)
+            _ = closing.wait(.milliseconds(pause))
             guard !table.state.withLock({ $0.isClosed }) else { return }
             if case .interval(let milliseconds) = configuration.sync,
                 .now - lastSync > .milliseconds(milliseconds - pause / 2)

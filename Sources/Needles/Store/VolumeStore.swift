@@ -150,7 +150,7 @@ public final class VolumeStore: Sendable {
     /// built.
     ///
     /// Throws if no directory is usable, or if another process has locked one. Other failures
-    /// affect only one directory or volume; see ``directoryStatuses`` and ``lookup(_:)``.
+    /// affect only one directory or volume; see `directoryStatuses` and `lookup(_:)`.
     public init(_ configuration: StoreConfiguration, logger: Logger) throws(NeedleError) {
         guard !configuration.directories.isEmpty else {
             throw .invalid("a store needs at least one directory")
@@ -270,7 +270,7 @@ public final class VolumeStore: Sendable {
             space: space.gates[directory], monitor: own.monitor,
             writesOnCaller: own.monitor == nil || workers.count == 1, offsets: offsets,
             changes: table.state.withLock { $0.slots.changes },
-            bases: configuration.bases, baseReaders: baseReaders,
+            bases: configuration.bases, baseReaders: baseReaders, readers: own.readers,
             onChange: { [table] in table.changed() },
             now: { [clock] in clock.noting(WallClock.nanoseconds) }, clock: clock)
     }
@@ -298,6 +298,7 @@ public final class VolumeStore: Sendable {
             inventory?.update(table, ids: directoryIDs, now: clock.time)
         }
         let finished = finish(in: all) { [self] number in
+            workers[number].closing.signal()
             workers[number].ticker.shutdown()
             guard !space.readOnly.contains(number) else { return }
             for volume in volumes(inDirectory: number) { volume.finish() }
@@ -310,6 +311,7 @@ public final class VolumeStore: Sendable {
             for id in table.state.withLock({ $0.slots.withdrawn[number] ?? [:] }).keys {
                 table.closeWithdrawn(id)
             }
+            workers[number].readers.release()
             workers[number].maintainers.shutdown()
             workers[number].committers.shutdown()
         }

@@ -415,6 +415,16 @@ struct CommitBatch: ~Copyable {
         }
     }
 
+    /// Writes the buffered records once they reach `bytes`, so that the disk works while the rest of
+    /// a long batch is staged.
+    mutating func writeEarly(from bytes: Int) {
+        let first = bufferStart
+        guard position - first >= bytes else { return }
+        flush()
+        guard failure == nil, mustSync else { return }
+        data.file.startWriteback(at: first, length: bufferStart - first)
+    }
+
     /// Writes the buffered records to the data file, without syncing them.
     private mutating func flush() {
         guard failure == nil, buffer.readableBytes > 0 else { return }

@@ -87,6 +87,21 @@ struct Committer: ~Copyable, Sendable {
         }
     }
 
+    /// Queues changes that form a batch of their own, or fails them if the volume is closing.
+    func enqueue(_ group: ChangeGroup, for volume: Volume) {
+        let work = Operation.exclusive {
+            let operations = group.makeOperations(bypass: volume.environment.bypass)
+            volume.committer.commitBatch(operations[...], of: group, for: volume)
+        }
+        let schedule = queue.withLock { queue -> Bool? in
+            guard !queue.isClosed, queue.append(work, isInline: false) else { return nil }
+            defer { queue.isScheduled = true }
+            return !queue.isScheduled
+        }
+        guard let schedule else { return group.completion(.failure(.closed(volume.id))) }
+        if schedule { volume.environment.committers.submit { volume.committer.drain(for: volume) } }
+    }
+
     /// Fails the writes and deletes that no commit thread has taken yet.
     func failWaiting(_ error: NeedleError) {
         for operation in queue.withLock({ $0.takeChanges() }) { operation.fail(error) }
@@ -190,7 +205,9 @@ struct Committer: ~Copyable, Sendable {
             keepingCapacity: operations.capacity <= OperationQueue.maximumSpareCount)
     }
 
-    private func commitBatch(_ operations: ArraySlice<Operation>, for volume: Volume) {
+    private func commitBatch(
+        _ operations: ArraySlice<Operation>, of group: ChangeGroup? = nil, for volume: Volume
+    ) {
         if let error = volume.refusal() {
             for operation in operations { refuse(operation, error, for: volume) }
             return
@@ -208,7 +225,11 @@ struct Committer: ~Copyable, Sendable {
             return
         }
         var batch = CommitBatch(volume: volume)
-        for operation in operations { batch.stage(operation) }
+        if let group {
+            group.stage(operations, in: &batch)
+        } else {
+            for operation in operations { batch.stage(operation) }
+        }
         batch.finish()
         volume.environment.space.spend(bytes)
         volume.checkpointIfDue()

@@ -6,8 +6,8 @@ extension Volume {
     /// Marks the volume read-only, or writable if `reason` is `nil`.
     ///
     /// `canDelete` is whether the read-only volume still accepts deletes. Making the volume
-    /// writable also acknowledges any data loss (``lostBytes``). After a disk failure, the volume
-    /// stays read-only. Use ``rememberReadOnly(_:canDelete:)`` to persist the setting.
+    /// writable also acknowledges any data loss (`lostBytes`). After a disk failure, the volume
+    /// stays read-only. Use `rememberReadOnly(_:canDelete:)` to persist the setting.
     public func setReadOnly(_ reason: String?, canDelete: Bool = true) {
         state.withLock { state in
             guard !state.restrictions.isFaulted else { return }

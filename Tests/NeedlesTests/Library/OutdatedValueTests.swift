@@ -34,11 +34,13 @@ import Testing
         defer { volume.close() }
         let refusal = NeedleError.mayBeOutdated(in: 1)
         #expect(refusal.description.hasPrefix("volume 1 lost part of its data"))
-        await #expect(throws: refusal) { try await volume.value(at: key) }
-        await #expect(throws: refusal) { try await volume.entry(at: key) }
-        await #expect(throws: refusal) { try await volume.metadata(at: key) }
-        await #expect(throws: refusal) { for try await _ in volume.keys(in: key...key) {} }
-        await #expect(throws: refusal) { for try await _ in volume.entries(in: key...key) {} }
+        let embedded = refusal.forEmbedder
+        #expect(embedded.isDueToGap && embedded.description.hasSuffix("with setReadOnly(nil)"))
+        await #expect(throws: embedded) { try await volume.value(at: key) }
+        await #expect(throws: embedded) { try await volume.entry(at: key) }
+        await #expect(throws: embedded) { try await volume.metadata(at: key) }
+        await #expect(throws: embedded) { for try await _ in volume.keys(in: key...key) {} }
+        await #expect(throws: embedded) { for try await _ in volume.entries(in: key...key) {} }
         #expect(throws: refusal) { try volume.read(key, cookie: 0) }
         #expect(throws: refusal) { try volume.lastVersion(key, cookie: 0) }
         #expect(throws: refusal) { try volume.isLive(key) }

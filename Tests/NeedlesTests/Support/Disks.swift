@@ -18,6 +18,8 @@ final class FaultyDisk: Disk {
     /// Bytes of a failing write that reach the file all the same.
     let partialBytes = Mutex(0)
     let bytesRead = Mutex(0)
+    /// The reads that do not wait, which ``bytesRead`` and ``count(_:_:)`` leave out.
+    let cachedReads = Mutex((count: 0, bytes: 0))
     private let counts = Mutex<[String: Int]>([:])
     /// What the disk says of its space; `nil` for the truth.
     let pretendedSpace = Mutex<(total: UInt64, available: UInt64)?>(nil)
@@ -121,7 +123,11 @@ final class FaultyFile: DiskFile {
     func readCached(
         into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64
     ) throws(DiskError) -> Int? {
-        try unsafe inner.readCached(into: buffer, at: offset)
+        disk.cachedReads.withLock { [count = buffer.count] in
+            $0.count += 1
+            $0.bytes += count
+        }
+        return try unsafe inner.readCached(into: buffer, at: offset)
     }
 
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {

@@ -38,6 +38,8 @@ struct Coverage: CustomStringConvertible {
     var rottenNeedles = 0
     var survivedUnacknowledged = 0
     var lostUnacknowledged = 0
+    /// The outcomes of the library's calls, which only some runs make.
+    var libraryEvents: [String: Int] = [:]
 
     var description: String {
         Mirror(reflecting: self).children.map { "\($0.label ?? "") \($0.value)" }
@@ -83,6 +85,7 @@ struct Coverage: CustomStringConvertible {
         rottenNeedles += other.rottenNeedles
         survivedUnacknowledged += other.survivedUnacknowledged
         lostUnacknowledged += other.lostUnacknowledged
+        libraryEvents.merge(other.libraryEvents, uniquingKeysWith: +)
     }
 
     /// Situations that never came up.

@@ -17,7 +17,7 @@ import Testing
     /// Runs seeds on two threads; the first violation of each failing seed, and what was covered.
     static func run(
         _ seeds: Range<UInt64>, mutant: Mutant? = nil, stopsAtFirst: Bool = false,
-        checksDigest: Bool = false, rebases: Bool = false
+        checksDigest: Bool = false, rebases: Bool = false, usesLibrary: Bool = false
     ) -> (failures: [(seed: UInt64, text: String)], coverage: Coverage) {
         let next = Mutex(seeds.lowerBound)
         let result = Mutex((failures: [(seed: UInt64, text: String)](), coverage: Coverage()))
@@ -33,6 +33,7 @@ import Testing
                 let world = World(
                     seed: seed, mutant: mutant, checksDigest: checksDigest, isDirect: seed % 2 == 0)
                 if rebases { world.bases = MemoryBases() }
+                world.usesLibrary = usesLibrary || mutant?.libraryPhase != nil
                 do {
                     try world.run()
                 } catch {
@@ -69,6 +70,22 @@ import Testing
         }
         #expect(failures.map(\.seed) == [])
         #expect(coverage.powerCuts > 0)
+    }
+
+    @Test func libraryCallsHold() {
+        let first = SimulationTests.number("SIMULATION_SEED") ?? 1
+        let count = SimulationTests.number("SIMULATION_COUNT") ?? 400
+        let (failures, coverage) = SimulationTests.run(first..<first + count, usesLibrary: true)
+        for failure in failures.prefix(20) {
+            print("seed \(failure.seed): \(failure.text)")
+        }
+        print("library simulation: \(coverage.libraryEvents.sorted { $0.key < $1.key })")
+        #expect(failures.map(\.seed) == [])
+        guard count >= 400 else { return }
+        let calls = ["batch", "conditional put", "short stream", "spooled stream"]
+        let events =
+            calls + calls.map { "cut \($0)" } + ["batch on a full disk", "false condition"]
+        #expect(Set(coverage.libraryEvents.keys) == Set(events))
     }
 
     /// Seeds that found something once: torn headers taken for whole records, bytes of a failed

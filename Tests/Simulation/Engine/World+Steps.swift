@@ -116,6 +116,7 @@ extension World {
         if chance(30) { shadowIndexes() }
         if let bases, !volume.isIncomplete, chance(15) { return try rebase(volume, bases) }
         if checksDigest, chance(30) { return try digestStep(volume) }
+        if usesLibrary, chance(60) { return try libraryStep(volume) }
         switch pick(0...99) {
         case 0..<72: try batch()
         case 72..<82:

@@ -26,15 +26,33 @@ enum Mutant: String, CaseIterable, Sendable {
     case cutTooLow
     /// What a killed process left unsynced is taken as durable.
     case noSyncAtOpen
+    /// The library's calls return before their sync.
+    case batchNotSynced, conditionalPutNotSynced, streamNotSynced, explicitSyncSkipped
+
+    /// The call of the library that has this bug.
+    var libraryPhase: Phase? {
+        switch self {
+        case .batchNotSynced: .libraryBatch
+        case .conditionalPutNotSynced: .conditionalPut
+        case .streamNotSynced: .streamedPut
+        case .explicitSyncSkipped: .librarySync
+        default: nil
+        }
+    }
 }
 
 /// What is going on when the disk is called.
-enum Phase: Sendable { case idle, batch, deletes, checkpoint, compaction, switching, recovery }
+enum Phase: Sendable {
+    case idle, batch, deletes, checkpoint, compaction, switching, recovery
+    case libraryBatch, conditionalPut, streamedPut, librarySync
+}
 
 /// One volume on a simulated disk, what it must hold, and the means to cut its power.
 final class World {
     static let volume = VolumeName(collection: "", id: 1)
     static let directory = "/disk"
+    /// The library's pieces are short, so that batches have several and streams are spooled.
+    static let pieceBytes = 700
 
     let seed: UInt64
     let mutant: Mutant?
@@ -47,6 +65,8 @@ final class World {
     let bypass: CacheBypass?
     /// The bases, in a run that also rebases the volume.
     var bases: MemoryBases?
+    /// Whether some steps are calls of the embedded library.
+    var usesLibrary = false
     var generator: SeededGenerator
     var disk = SimulatedDisk()
     var oracle = Oracle()
@@ -74,7 +94,7 @@ final class World {
             .always, .always, .always, .always, .none, .interval(milliseconds: 5),
         ]
         switch mutant {
-        case .watermarkBeforeData: mode = .none
+        case .watermarkBeforeData, .explicitSyncSkipped: mode = .none
         case nil: mode = modes.randomElement(using: &generator) ?? .always
         default: mode = .always
         }
@@ -113,7 +133,7 @@ final class World {
             compactionBytesPerSecond: 0, bypass: bypass,
             // short, so that runs of a few writes begin it, outgrow it and end on it
             preallocation: Preallocation.Policy(bytes: 8 << 10, groupsBefore: 2),
-            gatheredBytes: 600, bases: bases?.provider,
+            gatheredBytes: 600, bases: bases?.provider, pieceBytes: World.pieceBytes,
             onChange: {},
             now: {
                 clock.change { $0 += 1_000_003 }
@@ -170,6 +190,9 @@ final class World {
             disk.lie.withLock { $0 = { kind, path in kind == .truncateFurther } }
         case .noSyncAtOpen:
             disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == .recovery } }
+        case .batchNotSynced, .conditionalPutNotSynced, .streamNotSynced, .explicitSyncSkipped:
+            let faulty = mutant?.libraryPhase
+            disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == faulty } }
         case .cutAtFirstDamage, nil: break
         }
         let from = indexDirectory

@@ -1,0 +1,4 @@
+#include <sqlite3.h>
+
+// Swift does not see this GNU extension of unistd.h.
+int syncfs(int descriptor);
