@@ -365,9 +365,13 @@ def repaired(lab, _):
     follow(lab, lab.wait("the advice", lambda: lab.run("status", code=1, says="bucket check")), "bucket check", says="2 removed")
     lab.healthy(), s3.put("pics/damaged-name", b"again")
     check([s3.get(f"pics/{name}") for name in s3.names("pics")] == [b"old", b"again"], "the wrong objects are left")
-    lab.add(1), lab.run("volume replication 001", *lab.volumes("s3_pics"))
-    follow(lab, lab.wait("the advice", lambda: lab.run("status", code=1, says="fewer replicas of names")), "volume replication")
-    lab.healthy()
+    # The leader cannot raise the names by itself while their only server is off.
+    (data,) = lab.volumes("s3_pics")
+    lab.add(2), lab.run("volume move", f"-to={lab.servers[1].address}", data), lab.stop(server), lab.run("volume replication 001", data)
+    text = lab.wait("the advice", lambda: lab.run("status", code=1, says="less protected than the data"))
+    lab.join(server)
+    lab.wait("the copy of the names", lambda: follow(lab, text, "volume replication")), lab.healthy()
+    check(len(lab.members(*lab.volumes("s3names_"))) == 3, "the names have not got three replicas")
 
 
 def stored(lab, _):

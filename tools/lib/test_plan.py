@@ -18,6 +18,7 @@ EARLIER_RELEASE = "de21006"
 CATALOG_RELEASE = "1ff4f88"
 ERASURE_RELEASE = "f1ba986d"
 LAST_RELEASE = "1014c485"
+RELEASE_BEFORE_BUCKETS = "3a88cd4b"
 
 # These targets take the longest to compile or to run, so the quick suite leaves them to the full one.
 LONG_TARGETS = {"ClusterSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests", "YearsSimulationTests"}
@@ -29,7 +30,7 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
 # These Swift tests have steps of their own. The step of a target runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold|mirroredBucketsHold)"
 SIMULATOR_TESTS = "/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
 # These take minutes without optimization, so they run in the system suite.
 LONG_PLANT_TESTS = r"\.(Years|Cluster)SimulationTests/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs)"
@@ -185,6 +186,11 @@ def full() -> list[Step]:
             "stored-formats": "Tests/System/stored_formats.py",
             "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
             "s3-protocol": "Tests/System/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
+            "s3-backup": "Tests/System/s3_backup.py --only objects,lost,exported",
+            "s3-drills": "Tests/System/s3_drills.py --only dead_disk,full",
+            "s3-mirror": "Tests/System/s3_mirror.py --only takeover",
+            "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
+            "s3-status": "Tests/System/s3_status.py --only logs,missing,pages",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
@@ -216,7 +222,8 @@ def system() -> list[Step]:
     # This program has the tests of the simulation that ran last.
     optimized_plants = swift_tests(LONG_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest")
     checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "scripts", "thread_sanitizer", "upgrade")}
+              if path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "s3_rules", "scripts",
+                                   "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
         "metrics-check", "move-check", "package-check", "real-input"]}
@@ -232,7 +239,8 @@ def system() -> list[Step]:
         SEAWEEDFS,
         Step("earlier-release", f"tools/dev/build-release {EARLIER_RELEASE} && tools/dev/build-release {CATALOG_RELEASE}",
              ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("recent-releases", f"tools/dev/build-release --quick {ERASURE_RELEASE} && tools/dev/build-release --quick {LAST_RELEASE}",
+        Step("recent-releases", f"tools/dev/build-release --quick {ERASURE_RELEASE} && tools/dev/build-release --quick {LAST_RELEASE}"
+             f" && tools/dev/build-release --quick {RELEASE_BEFORE_BUCKETS}",
              ("setup",), Lane.BACKGROUND, prepares=True),
         Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
@@ -240,7 +248,8 @@ def system() -> list[Step]:
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
         Step("simulate-buckets", "tools/dev/simulate --buckets 1 1000", ("simulate-tier",), Lane.BACKGROUND),
-        Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-buckets",), Lane.BACKGROUND),
+        Step("simulate-mirror-buckets", "tools/dev/simulate --mirror-buckets 1 1000", ("simulate-buckets",), Lane.BACKGROUND),
+        Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-mirror-buckets",), Lane.BACKGROUND),
         Step("planted-bugs-cluster", optimized_plants, ("simulate-unattended",), Lane.BACKGROUND),
         Step("simulate-years", "tools/dev/simulate --years 1 200", ("planted-bugs-cluster",), Lane.BACKGROUND),
         Step("planted-bugs-years", optimized_plants,
@@ -258,6 +267,7 @@ def system() -> list[Step]:
             "file_systems": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
             "backup_reports": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/backup_reports.py",
             "upgrade": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
+            "s3_rules": f"OLD_WEED=$(tools/dev/build-release --quick {RELEASE_BEFORE_BUCKETS}) Tests/System/s3_rules.py",
             "upgrade-0.3": f"OLD_WEED=$(tools/dev/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
         Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),

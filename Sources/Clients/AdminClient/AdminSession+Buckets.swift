@@ -4,12 +4,14 @@ package import Model
 extension AdminSession {
     /// Like ``inventory(collection:_:isExhaustive:access:)``, but a bucket's data brings its names along.
     package func inventory(
-        includingNamesOf collection: String?, _ ids: [VolumeID] = [], isExhaustive: Bool = false
+        includingNamesOf collection: String?, _ ids: [VolumeID] = [], isExhaustive: Bool = false,
+        access: CatalogAccess? = nil
     ) async throws(ClientFailure) -> VolumeInventory {
-        var all = try await inventory(collection: collection, ids, isExhaustive: isExhaustive)
+        var all = try await inventory(
+            collection: collection, ids, isExhaustive: isExhaustive, access: access)
         guard let bucket = collection.flatMap(BucketName.init(dataCollection:)) else { return all }
         let names = try await inventory(
-            collection: bucket.namesCollection, ids, isExhaustive: isExhaustive)
+            collection: bucket.namesCollection, ids, isExhaustive: isExhaustive, access: access)
         all.volumes = (all.volumes + names.volumes).sorted { $0.id < $1.id }
         // A volume of an unknown collection is in both lists.
         let known = Set(all.unserved.map(\.name.id))

@@ -49,7 +49,7 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
     }
 
     /// The collection of a bucket's names, which is selected with that of its data.
-    var namesCollection: String? {
+    private var namesCollection: String? {
         collection.flatMap(BucketName.init(dataCollection:))?.namesCollection
     }
 

@@ -121,23 +121,25 @@ struct BucketAdvice {
     var weakNames: HealthIssue? {
         let found = buckets.compactMap {
             bucket -> (name: BucketName, names: VolumeRow, data: ReplicaPlacement)? in
-            let volumes = catalog.buckets[bucket]
-            guard let names = volumes.names.max().flatMap({ catalog[$0] }),
-                let data = volumes.data.max().flatMap({ catalog[$0] }),
-                names.replication.copies < data.replication.copies
+            let need = NamesProtection(
+                of: bucket, in: catalog,
+                defaultReplication: advice.view.scheduler.settings.defaultReplication)
+            guard let names = catalog.buckets[bucket].names.max().flatMap({ catalog[$0] }),
+                let data = need.strongerData(than: names.replication)
             else { return nil }
-            return (bucket, names, data.replication)
+            return (bucket, names, data)
         }
         guard let first = found.first else { return nil }
         return HealthIssue(
             .attention,
             Advice.count(found.count, "bucket", "has", "have")
-                + " fewer replicas of names than of data",
+                + " names that are less protected than the data",
             reasons: found.map {
-                "\($0): the names in volume \($1.id) have \($1.replication), and new data has \($2)"
+                "\($0): the names in volume \($1.id) have \($1.replication), and some data has \($2)"
             }.limited,
             remedy:
-                "Objects cannot be read without their names. To protect those of \(first.name) too: "
+                "Objects cannot be read without their names, which the leader copies once servers have room. "
+                + "To do that now for \(first.name), or to see the obstacle: "
                 + advice.command("volume replication \(first.data) \(first.names.id)"))
     }
 }

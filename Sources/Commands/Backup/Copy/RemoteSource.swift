@@ -41,14 +41,9 @@ package struct RemoteSource: BackupSource {
     private func list(_ scope: VolumeScope) async throws -> SourceVolumes {
         let shortfall = access == .absent ? nil : try await cluster.mirrorShortfall()
         let found = try await cluster.inventory(
-            collection: scope.collection, scope.ids, isExhaustive: true,
+            includingNamesOf: scope.collection, scope.ids, isExhaustive: true,
             access: access)
-        var sizes = found.volumes.map { ($0.name, $0.info.size) }
-        if let names = scope.namesCollection {
-            sizes += try await cluster.inventory(
-                collection: names, scope.ids, isExhaustive: true, access: access
-            ).volumes.map { ($0.name, $0.info.size) }
-        }
+        let sizes = found.volumes.map { ($0.name, $0.info.size) }
         return SourceVolumes(
             sizes: Dictionary(sizes) { first, _ in first },
             unconverted: found.unconverted.map(\.name),
