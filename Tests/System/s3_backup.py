@@ -4,6 +4,7 @@
     steady     backups under overwrites and vacuums are restored whole, into empty clusters
     objects    objects come back by name or prefix, also into a bucket that was created again
     lost       the only replica of the names, and then of the data, is lost and restored by the printed commands
+    halved     neither a backup nor status takes half of a bucket for a whole one
     exported   a bucket becomes a tree of its names: from a cluster, from data directories and from a backup
     secure     a backup, a restore and an export with TLS and tokens
     clients    restic and rclone write through two gateways, and verify what a restore brings back
@@ -35,6 +36,7 @@ from local_cluster import run_scenarios
 from s3_client import AWS_VARIABLES, S3, GatewayCluster
 
 MIB = 1 << 20
+CORS = b"<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>https://example.org</AllowedOrigin></CORSRule></CORSConfiguration>"
 
 
 def advice(text, words):
@@ -108,7 +110,7 @@ def objects(lab, random):
     s3.expect(200, "POST", "pics/a/parts", listed, query=query)
     saved["a/parts"] = b"".join(parts)
     tag = s3.expect(200, "HEAD", "pics/a/parts").headers["ETag"]
-    lab.run("backup -dir=backup")
+    s3.put("pics", CORS, query={"cors": ""}), lab.run("backup -dir=backup")
     for name in saved:
         s3.expect(204, "DELETE", f"pics/{name}")
     s3.put("pics/a/it's -x", b"newer")
@@ -135,7 +137,7 @@ def objects(lab, random):
     follow(lab, advice(lab.run("restore -dir=backup", code=1, says="not the one that was saved"), "-prefix"))
     check(content(s3) == saved | {"new": b"kept"} and len(lab.volumes("s3names_")) == 1, "the new bucket has not got the objects")
     delete_bucket(), lab.run(restore, "-object=b", says="created")
-    check(content(s3) == {"b": b"three"}, "the bucket was not created for one object")
+    check(content(s3) == {"b": b"three"} and b"example.org" in s3.get("pics", query={"cors": ""}), "the bucket was not created with its settings")
     delete_bucket(), lab.run(restore, says="5 objects checked"), lab.healthy()
     check(content(s3) == saved, "the deleted bucket has not come back")
     # An application that creates its bucket at the start gets the saved volume ids in a new cluster.
@@ -144,6 +146,11 @@ def objects(lab, random):
         copy.put("pics"), copy.put("pics/new", b"kept")
         other.run("restore -missing", f"-dir={lab.base}/backup", says="5 restored"), other.healthy()
         check(content(copy) == saved | {"new": b"kept"}, "the new cluster's bucket has not got the objects")
+    with empty_cluster(lab, "used") as other:
+        (copy := S3(other.gateway().port)).put("other")
+        for words in "5 restored", "0 restored":
+            other.run(restore.replace("backup", f"{lab.base}/backup"), says=words), other.healthy()
+        check(content(copy) == saved, "a cluster that has used the ids has not got the objects")
 
 
 def lost(lab, _):
@@ -169,22 +176,43 @@ def lost(lab, _):
     check(content(s3) == {name: name.encode() for name in "abc"}, "the objects have not got their data back")
 
 
+def halved(lab, _):
+    s3 = lab.begin()
+    s3.put("pics/a", b"a"), lab.run("backup -dir=backup -generations=1")
+    for prefix in "s3_", "s3names_":
+        lab.run("volume delete -yes", *lab.volumes(prefix))
+        texts = [lab.run("backup -dir=backup", code=1, says="still needs it") for _ in range(2)]
+        follow(lab, advice(texts[-1], "restore"))
+        check(content(s3) == {"a": b"a"}, f"the volume of {prefix} has not come back")
+        lab.run("backup -dir=backup"), lab.healthy()
+    # The restore fails after the names, because the file with the data cannot be opened.
+    (data,) = lab.volumes("s3_")
+    (path,) = (lab.base / "backup/generations").glob(f"**/{data}/*.dat")
+    with empty_cluster(lab, "new") as other:
+        path.rename(hidden := lab.base / "hidden")
+        other.run("restore", f"-dir={lab.base}/backup", code=1)
+        other.run("status", code=1, says="objects without data")
+        hidden.rename(path)
+        other.run("restore", f"-dir={lab.base}/backup"), other.healthy()
+
+
 def tree(directory):
     return {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
 def exported(lab, random):
     s3 = lab.begin()
-    plain = {"a/b/c.txt": b"text", "empty": b"", "large": random.randbytes(9 * MIB + 1), "é +%.bin": b"odd"}
+    plain = {"a/b/c.txt": b"text", "empty": b"", "__/__/out": b"plain", "large": random.randbytes(9 * MIB + 1), "é +%.bin": b"odd"}
     for name, body in (plain | {"a/": b"", "../../out": b"inside", "gone": b"x"}).items():
         s3.put(f"pics/{name}", body)
     s3.put("other"), s3.put("other/x", b"x"), s3.expect(204, "DELETE", "pics/gone"), s3.upload("pics/unfinished", b"part")
     lab.run("backup -dir=backup")
     data = f"-dir={lab.servers[0].directory}"
     for number, source in enumerate([lab.master_flag, data, "-dir=backup"]):
-        lab.offline("export", source, "-bucket=pics", f"-o=out{number}/", says='"../../out" is saved as "__/__/out"')
-        check(tree(lab.base / f"out{number}") == plain | {"__/__/out": b"inside"}, f"{source}: the tree differs")
-        lab.offline("export", source, "-bucket=pics", f"-o=out{number}/", says="5 were there already")
+        lab.offline("export", source, "-bucket=pics", f"-o=out{number}/", says='"../../out" is saved as "__/__/out~')
+        found = tree(lab.base / f"out{number}")
+        check(plain.items() <= found.items() and [found[name] for name in found if name not in plain] == [b"inside"], f"{source}: the tree differs")
+        lab.offline("export", source, "-bucket=pics", f"-o=out{number}/", says="6 were there already")
         lab.offline("export", source, "-bucket=pics", "-prefix=a/", "-o=a.tar")
         with tarfile.open(lab.base / "a.tar") as archive:
             check(archive.getnames() == ["a/b/c.txt"], f"{source}: the archive has {archive.getnames()}")
@@ -202,7 +230,9 @@ def secure(lab, _):
     s3 = lab.begin()
     s3.put("pics/a", b"a")
     lab.run("backup -dir=backup"), s3.expect(204, "DELETE", "pics/a")
-    lab.program = lambda _, program=lab.program("hosts/127.0.0.1"): program
+    # Buckets need the access of a gateway.
+    program = lab.program("hosts/127.0.0.1")
+    lab.program = lambda _: program
     lab.run("restore -dir=backup -missing", says="1 restored"), lab.run("export -bucket=pics -o=out/")
     check(content(s3) == tree(lab.base / "out") == {"a": b"a"}, "the object has not come back")
 
@@ -241,4 +271,4 @@ def clients(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-backup", __doc__, [steady, objects, lost, exported, secure, clients], GatewayCluster)
+    run_scenarios("s3-backup", __doc__, [steady, objects, lost, halved, exported, secure, clients], GatewayCluster)

@@ -38,7 +38,7 @@ package struct BucketExporter {
             let id = FileID(volume: 0, key: RecordKey.object(record.name), cookie: 0)
             let path = try writer.save(
                 Self.content(of: record, in: source), as: record.name, id: id,
-                modified: record.modified / 1000)
+                modified: record.modified / 1000, marksChanges: true)
             if path.bytes != record.name {
                 console.notice(
                     "\(ObjectSelection.quoted(record.name)) is saved as \(ObjectSelection.quoted(path.bytes))"

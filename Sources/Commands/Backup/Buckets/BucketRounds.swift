@@ -108,8 +108,12 @@ struct BucketRounds {
     ) async throws -> Bool {
         let names = names(of: bucket)
         let rest = Set(volumes(of: bucket) + listed).subtracting(names).sorted { $0.id < $1.id }
+        let gone = results[bucket, default: [:]].keys.filter {
+            !rest.contains($0) && !names.contains($0)
+        }
         let before = rest.map { content(of: $0.id) }
         guard try await saveAll(rest, save) else { return false }
+        if isIntact(bucket) { reportLoss(of: gone, in: bucket, names: names) }
         let rewritten = zip(rest, before).filter { !keepsDeleted(from: $1, in: content(of: $0.id)) }
         guard !rewritten.isEmpty, isIntact(bucket) else { return true }
         spoiled[bucket, default: 0] += 1
@@ -126,6 +130,38 @@ struct BucketRounds {
         )
         for name in self.names(of: bucket) { _ = keep(.failure(failure), of: name) }
         return true
+    }
+
+    /// Fails the volumes that were deleted before this round, although the rest of their bucket needs them.
+    ///
+    /// The failure also keeps their last complete generation from being pruned.
+    private mutating func reportLoss(
+        of gone: [VolumeName], in bucket: BucketName, names: [VolumeName]
+    ) {
+        let data = Set(gone.filter { !BucketName.holdsNames($0.collection) }.map(\.id))
+        let lost: [VolumeName]
+        if self.names(of: bucket).isEmpty {
+            // An ordinary collection may have taken the name of a deleted bucket.
+            let isMarked = volumes(of: bucket).contains {
+                (try? image(of: $0.id).file(BucketName.markerKey)) != nil
+            }
+            lost = isMarked ? gone.filter { BucketName.holdsNames($0.collection) } : []
+        } else {
+            let isNeeded = !data.isEmpty && (try? haveData(names, in: data)) != true
+            lost = isNeeded ? gone.filter { data.contains($0.id) } : []
+        }
+        let commands = SuggestedCommands(directory: directory.path, master: source.name)
+        for name in lost {
+            let last = (try? directory.history(of: name.id).newestWithContent())?.generation
+            let remedy = last.map {
+                commands.restore("\(name.id)", from: $0) + " brings it back, or "
+            }
+            let failure = ClientFailure(
+                "it has been deleted, but bucket \(bucket) still needs it: \(remedy ?? "")"
+                    + "\(commands.weed("status")) and \(commands.weed("bucket check \(bucket)")) say how to give it up"
+            )
+            _ = keep(.failure(failure), of: name)
+        }
     }
 
     private func content(of id: VolumeID) -> VolumeBackup.Content? {

@@ -21,7 +21,13 @@ final class ObjectRestorer: Sendable {
         private let data: SavedData
 
         init(_ reader: GenerationReader) {
-            data = SavedData { try reader.open(reader.backup(of: $0)).image }
+            // Chunks never change, so another generation serves if this one lacks their volume.
+            data = SavedData { id in
+                let other = try? reader.directory.history(of: id).newestWithContent()
+                return try reader.open(
+                    (try? reader.backup(of: id)) ?? other ?? reader.backup(of: id)
+                ).image
+            }
         }
 
         func read(_ id: FileID) -> ByteBuffer? { try? data.chunk(id) }
@@ -77,10 +83,24 @@ final class ObjectRestorer: Sendable {
         }
     }
 
+    /// Tells status and later runs that the names lack their data, until a check has passed.
+    func markIncomplete() async {
+        guard !options.isDryRun else { return }
+        try? await run.buckets.perform(in: bucket) {
+            await SweepRecord.noteCheck(of: $0, hasLosses: true)
+        }
+    }
+
     /// Gives the bucket's present names their data, which undoes nothing that a client has done.
-    func check(droppingUploadsBefore time: UInt64?) async throws {
+    ///
+    /// The uploads that began before `time` are dropped if the bucket may have lacked a volume.
+    func check(since time: UInt64, hasNewVolume: Bool) async throws {
         try await run.buckets.perform(in: bucket) { [self] bucket in
             let repair = repair(bucket)
+            let finding = try? await SweepRecord(of: bucket).finding(every: .zero)
+            let dropped =
+                hasNewVolume || finding == .dataMissing
+                ? try await repair.dropUploads(begunBefore: time) : 0
             if let count = try await repair.check(removesLost: false) {
                 note("\(Quantity.count(count, "object")) checked")
                 let hasLosses = findings.withLock { $0.lost > 0 }
@@ -88,10 +108,7 @@ final class ObjectRestorer: Sendable {
                     await SweepRecord.noteCheck(of: bucket, hasLosses: hasLosses)
                 }
             }
-            guard let time, case let count = try await repair.dropUploads(begunBefore: time),
-                count > 0
-            else { return }
-            note("\(Quantity.count(count, "unfinished upload")) dropped")
+            if dropped > 0 { note("\(Quantity.count(dropped, "unfinished upload")) dropped") }
         }
     }
 
@@ -115,11 +132,20 @@ final class ObjectRestorer: Sendable {
                 + "puts them back, even those that a client has deleted on purpose")
     }
 
-    /// Restores the selected objects, as a restore of named files does.
-    func restore(_ objects: ObjectSelection, from names: VerifiedVolume) async throws {
-        let left = try await compare(objects, with: names, checksData: true) { [options] _ in
-            options.addsMissing
+    /// Creates the bucket, which the cluster lacks, with all its saved objects.
+    func restoreAll(from names: VerifiedVolume) async throws {
+        let saved = SavedNames(names.image)
+        guard try saved.objects(where: { _ in true }).keys.isEmpty else {
+            return try await restore(ObjectSelection(bucket), from: names, addsMissing: true)
         }
+        _ = try await ensureBucket(like: saved, mayCreate: true)
+    }
+
+    /// Restores the selected objects, as a restore of named files does.
+    func restore(_ objects: ObjectSelection, from names: VerifiedVolume, addsMissing: Bool)
+        async throws
+    {
+        let left = try await compare(objects, with: names, checksData: true) { _ in addsMissing }
         if let problem = names.problem { fail(problem) }
         guard left.changed > 0, options.addsMissing, !options.overwrites else { return }
         fail(
@@ -141,7 +167,7 @@ final class ObjectRestorer: Sendable {
             )
         }
         note("\(keys.count) in the backup")
-        if checksData, try await !ensureBucket() {
+        if checksData, try await !ensureBucket(like: names, mayCreate: keys.contains(where: adds)) {
             findings.withLock { $0.restored += keys.count }
             return (0, 0)
         }
@@ -182,14 +208,18 @@ final class ObjectRestorer: Sendable {
     }
 
     /// Creates the bucket if the cluster lacks it, and returns `false` if a dry run has not.
-    private func ensureBucket() async throws -> Bool {
-        try await run.buckets.perform(in: bucket) { [self] in
+    private func ensureBucket(like names: SavedNames, mayCreate: Bool) async throws -> Bool {
+        let settings = try names.settings()
+        return try await run.buckets.perform(in: bucket) { [self] in
             let life = BucketLife($0)
             guard try await life.needsCreation() else { return true }
-            guard options.addsMissing else { throw ClientFailure("the cluster has no such bucket") }
+            guard mayCreate else { throw ClientFailure("the cluster has no such bucket") }
             if options.isDryRun { return false }
             try await life.create()
-            note("created without its settings")
+            for setting in settings {
+                try await BucketConfiguration.set(setting.name, to: setting.value, in: $0)
+            }
+            note("created")
             return true
         }
     }

@@ -13,8 +13,15 @@ struct RestoredBuckets {
         var hasNewVolume = false
         /// The saved names, unless the run creates their volume or does not select it.
         var comparedNames: VolumeBackup?
-        /// Whether the cluster has another bucket of this name, which must not get a second names volume.
-        var isReplaced = false
+        /// Why the bucket's volumes stay out of the cluster, so that it is restored by its objects.
+        var obstacle: Obstacle?
+    }
+
+    private enum Obstacle {
+        /// The cluster has another bucket of this name, which must not get a second names volume.
+        case otherBucket
+        /// The cluster lacks the bucket, and has used one of its volume ids.
+        case usedID
     }
 
     private let run: RestoreRun
@@ -26,33 +33,43 @@ struct RestoredBuckets {
         for names in backups {
             // If the cluster does not answer, the restore of the volume reports that.
             guard let bucket = BucketName(namesCollection: names.collection),
-                (try? await isReplaced(bucket, saved: names)) == true
+                let obstacle = try? await obstacle(to: bucket, saved: names, among: backups)
             else { continue }
-            buckets[bucket] = Progress(comparedNames: names, isReplaced: true)
+            buckets[bucket] = Progress(comparedNames: names, obstacle: obstacle)
         }
     }
 
-    private func isReplaced(_ bucket: BucketName, saved names: VolumeBackup) async throws -> Bool {
+    private func obstacle(
+        to bucket: BucketName, saved names: VolumeBackup, among all: [VolumeBackup]
+    )
+        async throws -> Obstacle?
+    {
         let row = try await run.target.volume(names.volume)
         guard let row, !row.isDeleted, row.collection == names.collection else {
-            return try await run.buckets.perform(in: bucket) {
-                try await BucketLife($0).namesVolume() != nil
+            let other = try await run.buckets.perform(in: bucket) {
+                try await BucketLife($0).namesVolume()
             }
+            if other != nil { return .otherBucket }
+            for saved in all where BucketName(collection: saved.collection) == bucket {
+                let present = try await run.target.volume(saved.volume)?.collection
+                if let present, present != saved.collection { return .usedID }
+            }
+            return nil
         }
         // A new cluster is likely to give its first bucket the same volume id.
         guard row.hasMembers, try await run.target.topologyID() != run.reader.newest.cluster else {
-            return false
+            return nil
         }
         let created = try await run.buckets.perform(in: bucket) {
             try await BucketLife($0).creationTime()
         }
-        return try SavedNames(run.reader.open(names).image).record(RecordKey.descriptor).modified
-            != created
+        let saved = try SavedNames(run.reader.open(names).image).record(RecordKey.descriptor)
+        return saved.modified == created ? nil : .otherBucket
     }
 
     /// Returns whether a volume is restored as such, rather than by its bucket's objects.
     func takesVolume(_ backup: VolumeBackup) -> Bool {
-        BucketName(collection: backup.collection).flatMap { buckets[$0] }?.isReplaced != true
+        BucketName(collection: backup.collection).flatMap { buckets[$0] }?.obstacle == nil
     }
 
     mutating func note(_ volume: VerifiedVolume, isCreated: Bool) {
@@ -65,6 +82,12 @@ struct RestoredBuckets {
             progress.comparedNames = volume.backup
         }
         buckets[bucket] = progress
+    }
+
+    /// Keeps status from calling a bucket healthy whose restore is interrupted after its names.
+    func noteCreation(of volume: VerifiedVolume) async {
+        guard let bucket = BucketName(namesCollection: volume.backup.collection) else { return }
+        await ObjectRestorer(of: bucket, for: run).markIncomplete()
     }
 
     /// Checks and repairs each bucket, once its volumes are in the cluster.
@@ -83,16 +106,20 @@ struct RestoredBuckets {
         for id in progress.volumes where try await run.target.volume(id)?.hasMembers != true {
             throw ClientFailure("its objects are checked once volume \(id) is restored")
         }
-        if progress.isReplaced {
+        switch (progress.obstacle, progress.comparedNames) {
+        case (.usedID, let names?):
+            restorer.note("its volume ids are in use, so its objects are stored anew")
+            return try await restorer.restoreAll(from: run.reader.open(names))
+        case (.otherBucket, _):
             restorer.note("it is not the one that was saved, so only its objects are compared")
-        } else {
-            try await restorer.check(droppingUploadsBefore: progress.hasNewVolume ? began : nil)
+        default: try await restorer.check(since: began, hasNewVolume: progress.hasNewVolume)
         }
         let options = run.options
         let onlyRepairs =
             (options.replacesDamaged || options.replacesLost) && !options.addsMissing
             && !options.addsLost
         guard let names = progress.comparedNames, !onlyRepairs else { return }
-        try await restorer.compareAll(with: run.reader.open(names), isReplaced: progress.isReplaced)
+        try await restorer.compareAll(
+            with: run.reader.open(names), isReplaced: progress.obstacle != nil)
     }
 }

@@ -21,6 +21,11 @@ struct SavedNames {
         try NameRecord(decoding: volume.lastVersion(of: key)?.wholeBody() ?? ByteBuffer())
     }
 
+    /// Returns the documents that configure the bucket.
+    func settings() throws -> [ObjectHeader] {
+        try volume.isLive(RecordKey.configuration) ? record(RecordKey.configuration).headers : []
+    }
+
     func objects(where isWanted: (NameRecord) -> Bool) throws -> Selection {
         var places: [(volume: VolumeID, chunk: NeedleKey, key: NeedleKey)] = []
         var damaged = 0

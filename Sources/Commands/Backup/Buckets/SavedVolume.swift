@@ -6,11 +6,16 @@ protocol SavedVolume {
     /// Visits the key of every file that is not deleted.
     func forEachKey(_ body: (NeedleKey) throws -> Void) throws
     func lastVersion(of key: NeedleKey) throws(NeedleError) -> StoredNeedle?
+    func isLive(_ key: NeedleKey) throws -> Bool
 }
 
-extension ReadOnlyVolume: SavedVolume {}
+extension ReadOnlyVolume: SavedVolume {
+    func isLive(_ key: NeedleKey) throws -> Bool { try read(key) != nil }
+}
 
 extension VolumeImage: SavedVolume {
+    func isLive(_ key: NeedleKey) throws -> Bool { try file(key) != nil }
+
     func forEachKey(_ body: (NeedleKey) throws -> Void) throws {
         var next = NeedleKey?(0)
         while let first = next {

@@ -12,14 +12,17 @@ struct ExportWriter {
     init(_ target: any ExportTarget) { self.target = target }
 
     /// Saves a file under its name or a similar one, and returns that path.
+    ///
+    /// With `marksChanges`, a name that is no safe path never takes the place of one that is.
     @discardableResult
     mutating func save(
         _ content: ExportContent, as name: [UInt8], suffix: String = "", id: FileID,
-        modified: UInt64?
+        modified: UInt64?, marksChanges: Bool = false
     ) throws -> ExportPath {
-        for (form, name) in [name, ExportPath.portable(name), []].enumerated() {
-            let paths = ExportPath.candidates(for: name, suffix: suffix, id: id)
+        for (form, wanted) in [name, ExportPath.portable(name), []].enumerated() {
+            let paths = ExportPath.candidates(for: wanted, suffix: suffix, id: id)
             for (number, path) in paths.enumerated() {
+                if marksChanges, number == 0, path.bytes != name { continue }
                 let attempt = try target.add(content, at: path, modified: modified)
                 if attempt == .taken { continue }
                 if attempt == .refused { break }

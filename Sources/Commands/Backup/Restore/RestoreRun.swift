@@ -69,6 +69,7 @@ package struct RestoreRun {
                 let volume = try reader.open(backup)
                 buckets.note(volume, isCreated: plan.creates(backup.volume))
                 let text = try await restore(volume, &pacer, remainingBytes: remaining)
+                if plan.creates(backup.volume) { await buckets.noteCreation(of: volume) }
                 report(backup.volume, .success(text))
             } catch {
                 report(backup.volume, .failure(ClientFailure(thrown: error)))
@@ -89,7 +90,10 @@ package struct RestoreRun {
         let restorer = ObjectRestorer(of: objects.bucket, for: self)
         report(
             names.volume,
-            await restorer.result { try await restorer.restore(objects, from: reader.open(names)) })
+            await restorer.result {
+                try await restorer.restore(
+                    objects, from: reader.open(names), addsMissing: options.addsMissing)
+            })
     }
 
     /// Restores individual files by id, including the chunks of chunked files.
