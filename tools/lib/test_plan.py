@@ -156,6 +156,8 @@ def full() -> list[Step]:
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(LONG_PLANT_TESTS,)),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
+        # The example waits for the other builds, which lock the directory.
+        Step("library", "tools/lib/swift-build --product shelf && Tests/System/library.py Example Catalog", (*BUILT, *TESTS_BUILT), Lane.SIDE),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 50", "SimulationTests"),
@@ -186,7 +188,7 @@ def full() -> list[Step]:
             "stored-formats": "Tests/System/stored_formats.py",
             "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
             "s3-protocol": "Tests/System/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
-            "s3-backup": "Tests/System/s3_backup.py --only objects,lost,exported",
+            "s3-backup": "Tests/System/s3_backup.py --only objects,lost,halved,exported",
             "s3-drills": "Tests/System/s3_drills.py --only dead_disk,full",
             "s3-mirror": "Tests/System/s3_mirror.py --only takeover",
             "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
@@ -256,7 +258,7 @@ def system() -> list[Step]:
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
         Step("assertions", "tools/dev/trip-assertions", ("setup",), Lane.BACKGROUND),
-        Step("library", "Tests/System/library.py", ("setup",), Lane.BACKGROUND),
+        Step("library", "Tests/System/library.py Guide", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "Tests/System/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(binary, ("release", SEAWEEDFS.name), {
             "interop": "Tests/System/interop", "takeover": "Tests/System/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
