@@ -12,7 +12,6 @@ import Testing
 
 /// A bucket on a ``ModelCluster``, whose objects have one chunk each.
 private final class ModelBucket: Sendable {
-    static let name = BucketName("pics")!
     static let names: VolumeID = 5
 
     private struct State {
@@ -28,7 +27,8 @@ private final class ModelBucket: Sendable {
     init(in cluster: ModelCluster, seed: UInt64) async throws {
         self.cluster = cluster
         state = Mutex(State(generator: SeededGenerator(seed: seed)))
-        try cluster.create(VolumeInfo(id: Self.names, collection: Self.name.namesCollection))
+        let name = try #require(BucketName("pics"))
+        try cluster.create(VolumeInfo(id: Self.names, collection: name.namesCollection))
         for id: VolumeID in [1, 2] { try addVolume(id) }
         for name: UInt8 in 1...6 { try await put(name) }
     }
@@ -40,7 +40,7 @@ private final class ModelBucket: Sendable {
     private var volumes: [VolumeID] { state.withLock { $0.volumes } }
 
     func addVolume(_ id: VolumeID) throws {
-        try cluster.create(VolumeInfo(id: id, collection: Self.name.dataCollection))
+        try cluster.create(VolumeInfo(id: id, collection: "s3_pics"))
         state.withLock { $0.volumes.append(id) }
     }
 
