@@ -141,7 +141,7 @@ final class BucketChecker {
             world.soundMembers(of: names.id).contains(where: { $0 === server.machine })
         else { return }
         for (file, name) in usedFiles(in: names, on: server) where deleted.contains(file) {
-            site.losses.inspect(names, on: server)
+            site.losses.inspect(names, on: server, isJudged: true)
             guard !site.losses.excuses(name, in: bucket) else { continue }
             fail(
                 5, in: bucket,

@@ -98,7 +98,9 @@ final class BucketLosses {
     // MARK: Losses
 
     /// Compares a replica that answers for names with what was acknowledged.
-    func inspect(_ volume: Volume, on server: Server) {
+    ///
+    /// A member that `isJudged` by its files counts even while it is fenced, and so answers nobody.
+    func inspect(_ volume: Volume, on server: Server, isJudged: Bool = false) {
         if server.status(volume.id)?.phase == .single,
             world.oracle.volumes[volume.id]?.row?.stage != .deleted,
             world.isOnItsOwn(server, volume.id)
@@ -106,7 +108,7 @@ final class BucketLosses {
             note(.noCurrentMember, for: volume.id)
         }
         guard volume.holdsNames, let exception = exceptions[volume.id],
-            let bucket = volume.namedBucket, server.host.readRule(of: volume) == .local
+            let bucket = volume.namedBucket, isJudged || server.host.readRule(of: volume) == .local
         else { return }
         for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
             let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0
