@@ -25,8 +25,10 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(ROOT / "tools/lib"), str(ROOT / "Tests/System/lib")]
 from cells import check
 from harness import LOOPBACK
+from ledger import pasted
 from local_cluster import run_scenarios
 from mirror import Site, Sites
+from remedy_table import follows
 from s3_client import AWS_VARIABLES, S3, GatewayCluster
 from skips import skip
 
@@ -56,7 +58,7 @@ class GatewaySites(Sites):
         """Returns the words of the first printed command that begins so."""
         found = re.search(rf"`weed ({start}[^`]*)`", output)
         check(found, f"no `weed {start}` in: {output}")
-        return shlex.split(found[1])
+        return shlex.split(pasted(found[1]))
 
     def come_back(self, **expected):
         """Runs the command that the old primary's status names."""
@@ -130,6 +132,7 @@ def recreated(lab, random):
     check(lab.b.volumes("s3") == lab.a.volumes("s3"), "the standby keeps volumes of the first bucket")
 
 
+@follows("bucket check")
 def takeover(lab, random):
     a, b = lab.a, lab.b
     old, new = lab.begin()
