@@ -18,6 +18,8 @@ import Testing
         ])
         configuration.disk = disk
         configuration.sync = .none
+        // A periodic checkpoint would add to the syncs and reads that the tests count.
+        configuration.checkpointSeconds = 86_400
         store = try await VolumeStore.open(configuration)
         volume = try await store.openVolume(1)
     }
