@@ -6,7 +6,7 @@ MASTER, VOLUME = "SeaweedFS_master_", "SeaweedFS_volumeServer_"
 def conditions(files: int) -> list[str]:
     """Queries that have a result once `files` files with two replicas were written, read, deleted and vacuumed."""
     exact = {
-        'SeaweedFS_build_info{commit!="",sizelimit!=""}': 3,
+        'SeaweedFS_build_info{commit!="",sizelimit!=""}': 4,
         "SeaweedFS_upload_error_total": 0,
         MASTER + "leader_changes": 1,
         MASTER + 'received_heartbeats{type="dataNode"}': 2,
