@@ -20,8 +20,9 @@ import Testing
         }
     }
 
-    @Test func theGuaranteesHaveALineForEachLostChange() throws {
-        let section = try lines(of: "docs/guarantees.md").drop { $0 != "### A change can be lost" }
+    @Test func theKnownLimitsHaveALineForEachLostChange() throws {
+        let section = try lines(of: "docs/known-limits.md")
+            .drop { $0 != "### A change can be lost" }
             .dropFirst().prefix { !$0.hasPrefix("#") }
         #expect(section.count { $0.hasPrefix("- ") } == Excuse.lostChanges.count)
     }
