@@ -8,7 +8,7 @@ from pathlib import Path
 from cells import check
 
 ROOT = Path(__file__).resolve().parents[3]
-COMMANDS = set(re.findall(r"^#+ weed (.*)", (ROOT / "docs/reference/cli.md").read_text(), re.MULTILINE)) | {"help", "status"}
+COMMANDS = set(re.findall(r"^(?:#+ |\| `)weed ([\w ]+)", (ROOT / "docs/reference/cli.md").read_text(), re.MULTILINE)) | {"help", "status"}
 # These modules print their own errors and help, and none of a server's health.
 CLIENT_SOURCES = ROOT / "Sources/Clients", ROOT / "Sources/Commands"
 # These are the remedies that another program carries out.
