@@ -31,6 +31,7 @@ import skips  # noqa: E402
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
+INDEX = ROOT / "docs/README.md"
 PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8333, 8334, 9333, 9334, 9335) for grpc in (0, 10000)]
 TIMEOUT = 120
 ENVIRONMENT = {
@@ -89,8 +90,9 @@ class Links(unittest.TestCase):
         ]
         self.assertEqual(broken, [])
 
-    def test_readme_lists_every_page(self):
-        listed = {target for _, target, _ in links(PAGES[0])}
+    def test_the_index_lists_every_page(self):
+        self.assertIn(INDEX, {target for _, target, _ in links(PAGES[0])})
+        listed = {INDEX, *(target for _, target, _ in links(INDEX))}
         self.assertEqual([str(page.relative_to(ROOT)) for page in PAGES[1:] if page not in listed], [])
 
     def test_citations_in_code_resolve(self):
@@ -277,6 +279,12 @@ class ReadmeListings(unittest.TestCase):
             and sum(view.get("IsLeader", False) for view in views) == 1
             and all([member["Role"] for member in view.get("Members", [])] == ["voter"] * 3 for view in views)
         )
+
+    def test_the_swift_listing_is_from_the_example_that_is_compiled(self):
+        """`library.py` runs the examples of the library's page."""
+        (listing,) = re.findall(r"```swift\n(.*?)```", PAGES[0].read_text(encoding="utf-8"), re.DOTALL)
+        rest = iter((ROOT / "docs/reference/library.md").read_text(encoding="utf-8").splitlines())
+        self.assertEqual([line for line in listing.splitlines() if line and line not in rest], [])
 
     def test_full_peer_list_and_restart_without_it(self):
         shell, commands = Shell(self), self.listing(0)
