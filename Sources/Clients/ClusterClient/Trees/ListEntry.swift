@@ -1,6 +1,6 @@
 import Model
 
-/// One line of the list of an uploaded tree; `docs/reference/lists.md` has the format.
+/// One line of the list of an uploaded tree; `docs/using.md` has the format.
 ///
 /// No field looks like a number, a date or a formula, and all are ASCII without separators. So they
 /// survive whatever encoding, separator and quotes a spreadsheet saves them with.
