@@ -113,7 +113,7 @@ def manual(lab, files):
     a.start(2, flags=["-defaultReplication=001", f"-metricsPort={metrics}"])
     b.start(1)
     page = (ROOT / "docs/operations/mirror.md").read_text().replace("a1:9333", a.addresses).replace("b1:9333", b.addresses)
-    follow, run, status, _, there, back, ask, force, listing, resolve, *detach = map(
+    follow, run, status, there, back, ask, force, listing, resolve, home, _, *detach = map(
         str.split, re.findall(r"^ +(?:\$ )?weed (mirror .*)", page, re.MULTILINE))
     both, deleted, *_ = upload(files, 20) + upload(files, 1, size=5 << 20)
     lab.offline(*follow, "-dryRun", says="would be the standby")
@@ -156,6 +156,9 @@ def manual(lab, files):
     check(any(lab.base.glob(f"resolved/replaced/{deleted}*")), "the deleted file is not saved")
     files.read_all()
     lab.synced(a, files)
+    lab.offline(*home, says="is the primary")
+    files.cluster = a
+    lab.synced(b, files)
 
     for command in detach:
         lab.offline(*command, "-dryRun", says="would leave")
