@@ -3,6 +3,7 @@
 
     spare       a bucket that needs every server is a fact on two servers, and has a remedy on more
     missing     unavailable and missing names and descriptors, beside an ordinary collection, without a gateway
+    given_up    the commands that give up a bucket's files leave a report of the objects that they cost
     findings    what stops a sweep is reported, also by another leader and gateway, until it is resolved
     overdue     a sweep that never ends
     pages       the list of buckets, and hostile names in pages
@@ -119,6 +120,37 @@ def missing(lab, _):
     s3.put("pics")
 
 
+def given_up(lab, _):
+    s3 = lab.begin()
+
+    def reported():
+        lab.run("status", code=1, says="objects without data")
+        lab.run("bucket check -repair pics", says="1 removed"), lab.healthy()
+    s3.put("pics/a", b"a"), lab.run("volume delete", *lab.volumes("s3_pics"), code=1), lab.run("status")
+    text = lab.run("volume delete -yes", *lab.volumes("s3_pics"), says="lacks the data of 1 object")
+    follow(lab, *printed_commands(text), code=1, says='"a": lost'), reported()
+
+    s3.put("pics/b", b"b")
+    data = lab.volumes("s3_pics")
+    lab.stop(server := lab.servers[0])
+    for path in server.directory.glob("s3_pics*"):
+        path.unlink()
+    lab.join(server)
+    lab.wait("the loss", lambda: lab.run("status", code=1, says="the S3 objects that need them"))
+    lab.run("volume forget", *data, says="lacks the data of 1 object"), reported()
+
+    # A volume to which no name refers costs nothing.
+    s3.put("pics/c", b"c"), s3.send("DELETE", "pics/c")
+    check("lacks" not in lab.run("volume delete -yes", *lab.volumes("s3_pics")), "a loss is reported"), lab.run("status")
+
+
+def delete_data(lab):
+    """Deletes the bucket's data volumes through the HTTP API, which checks no bucket."""
+    for volume in lab.volumes("s3_pics"):
+        lab.request(lab.leader().port, f"/vol/job?kind=delete&volumeId={volume}", "POST")
+    lab.wait("the deletion", lambda: not lab.volumes("s3_pics"))
+
+
 def swept_by(lab, title):
     """Has a gateway find something, and replaces it and the leader by processes that never sweep."""
     gateway = lab.gateway("-sweepInterval=1s", "-sweepWait=1s")
@@ -143,14 +175,14 @@ def findings(lab, _):
     # The printed command would wait for twelve hours.
     follow(lab, force + " -wait=1s", says="deleted 110"), lab.run("status")
 
-    lab.run("volume delete -yes", *lab.volumes("s3_pics"))
+    delete_data(lab)
     gateway.kill()
     gateway, (verify, repair) = swept_by(lab, "objects without data")
     follow(lab, verify, code=1, says='"kept": lost'), lab.run("status", code=1)
     follow(lab, repair, says="1 removed"), lab.run("status")
 
     # A check alone reports a loss too, and a gateway that keeps running tells the next leader.
-    S3(gateway.port).put("pics/new", b"new"), lab.run("volume delete -yes", *lab.volumes("s3_pics"))
+    S3(gateway.port).put("pics/new", b"new"), delete_data(lab)
     lab.run("bucket check -dryRun pics", code=1), lab.run("status")
     lab.run("bucket check pics", code=1), lab.run("status", code=1, says="objects without data")
     lab.leader().kill()
@@ -275,4 +307,4 @@ def logs(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-status", __doc__, [spare, missing, findings, overdue, pages, admitted, logs], Lab)
+    run_scenarios("s3-status", __doc__, [spare, missing, given_up, findings, overdue, pages, admitted, logs], Lab)

@@ -19,8 +19,10 @@ package enum ClusterCommandSet {
         DrainCommand.command, ClusterCommand.command,
     ]
 
-    /// The subcommands of `weed volume`.
-    package static let volumes = VolumeAdmin.commands
+    /// Returns the subcommands of `weed volume`.
+    package static func volumes(checkBuckets: @escaping BucketCheck) -> [Command] {
+        VolumeAdmin.commands(checkBuckets)
+    }
 
     package static let collection = CollectionCommand.command
 }

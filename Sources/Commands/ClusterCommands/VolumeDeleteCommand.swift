@@ -9,27 +9,31 @@ import WireMessages
 extension VolumeAdmin {
     /// `weed volume delete`.
     struct Delete: Previewable {
-        static let command = Command(
-            "delete", "Delete volumes and all their files, or a single replica.",
-            details: """
-                weed volume delete -node=10.0.0.1:8080 3
-                weed volume delete 3
+        static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
+            Command(
+                "delete", "Delete volumes and all their files, or a single replica.",
+                details: """
+                    weed volume delete -node=10.0.0.1:8080 3
+                    weed volume delete 3
 
-                With -node, only the replica on that server is deleted, and never the last one. \
-                Unless -yes is given, all replicas must be connected, and the others are verified \
-                first: they must be intact and have the same version of every file. Without -node, \
-                the files are deleted permanently, after confirmation or with -yes; \
-                replicas on disconnected servers are deleted when those return. To delete a whole \
-                collection, use `weed collection delete`.
-                """, DryRun.option(Delete.init))
+                    With -node, only the replica on that server is deleted, and never the last one. \
+                    Unless -yes is given, all replicas must be connected, and the others are verified \
+                    first: they must be intact and have the same version of every file. Without -node, \
+                    the files are deleted permanently, after confirmation or with -yes; \
+                    replicas on disconnected servers are deleted when those return. To delete a whole \
+                    collection, use `weed collection delete`.
+                    """, DryRun.option { Delete($0, checkBuckets) })
+        }
 
         let admin: AdminFlags
         let node: PeerAddress?
         let isUnlistedShards: Bool
         let isConfirmed: Bool
         let selection: ClusterVolumes
+        private let checkBuckets: BucketCheck
 
-        init(_ flags: FlagReader) {
+        init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
+            self.checkBuckets = checkBuckets
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Delete only the replicas on this volume server (host:port).")
             isUnlistedShards = flags.isOn(
@@ -115,6 +119,8 @@ extension VolumeAdmin {
                 }
                 try Confirmation.ask(Delete.summary(volumes), isGiven: isConfirmed)
             }
+            let buckets = try BucketsAtStake(node == nil ? ids : [], admin.masters)
+            defer { buckets.review(with: checkBuckets) }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 if try await cluster.hasJobs() {

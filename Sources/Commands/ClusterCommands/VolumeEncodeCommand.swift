@@ -36,16 +36,18 @@ extension VolumeAdmin {
                 command is interrupted; run it again for the rest.
                 """, DryRun.option { Coding(.tier, $0) })
 
-        static let decodeCommand = Command(
-            "decode", "Turn erasure-coded or tiered volumes back into full replicas.",
-            details: """
-                weed volume decode 3 5-7
-                weed volume decode -collection=pics
+        static func decodeCommand(_ checkBuckets: @escaping BucketCheck) -> Command {
+            Command(
+                "decode", "Turn erasure-coded or tiered volumes back into full replicas.",
+                details: """
+                    weed volume decode 3 5-7
+                    weed volume decode -collection=pics
 
-                Volumes stay online, and get back their earlier replication. The shards are deleted \
-                once the replicas are verified. Volumes in SeaweedFS's shards are converted. Jobs \
-                that have begun continue if the command is interrupted; run it again for the rest.
-                """, DryRun.option { Coding(.decode, $0) })
+                    Volumes stay online, and get back their earlier replication. The shards are deleted \
+                    once the replicas are verified. Volumes in SeaweedFS's shards are converted. Jobs \
+                    that have begun continue if the command is interrupted; run it again for the rest.
+                    """, DryRun.option { Coding(.decode, $0, checkBuckets) })
+        }
 
         /// The three commands that this type implements.
         enum Kind: String {
@@ -72,8 +74,10 @@ extension VolumeAdmin {
         let isAll: Bool
         let isForced: Bool
         let selection: ClusterVolumes
+        private let checkBuckets: BucketCheck?
 
-        init(_ kind: Kind, _ flags: FlagReader) {
+        init(_ kind: Kind, _ flags: FlagReader, _ checkBuckets: BucketCheck? = nil) {
+            self.checkBuckets = checkBuckets
             self.kind = kind
             admin = AdminFlags(flags, isDestructive: true)
             ratio =
@@ -241,6 +245,8 @@ extension VolumeAdmin {
 
         func run() throws {
             let ids = try ids()
+            let buckets = try BucketsAtStake(isForced && kind == .decode ? ids : [], admin.masters)
+            defer { if let checkBuckets { buckets.review(with: checkBuckets) } }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 if kind == .encode { await warn(about: ids, cluster) }

@@ -9,16 +9,18 @@ import ReplicaControl
 extension VolumeAdmin {
     /// `weed volume forget` and `weed cluster forget`.
     struct Forget: Previewable {
-        static let command = Command(
-            "forget", "Give up all files of lost volumes, or a server that will not return.",
-            details: """
-                weed volume forget 3 5-7
-                weed volume forget -node=10.0.0.1:8080
+        static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
+            Command(
+                "forget", "Give up all files of lost volumes, or a server that will not return.",
+                details: """
+                    weed volume forget 3 5-7
+                    weed volume forget -node=10.0.0.1:8080
 
-                A volume without a connected replica stays a problem until it returns or is \
-                forgotten. Its files then return 404. Nothing is erased, so it is served again if \
-                its disk returns. A server can be forgotten once no volume misses it.
-                """, DryRun.option(Forget.init(_:)))
+                    A volume without a connected replica stays a problem until it returns or is \
+                    forgotten. Its files then return 404. Nothing is erased, so it is served again if \
+                    its disk returns. A server can be forgotten once no volume misses it.
+                    """, DryRun.option { Forget($0, checkBuckets) })
+        }
 
         static let serverCommand = Command(
             "forget", "Give up a volume server that will not return.",
@@ -32,8 +34,10 @@ extension VolumeAdmin {
         let admin: AdminFlags
         let node: PeerAddress?
         let selection: ClusterVolumes?
+        private var checkBuckets: BucketCheck = { _, _ in }
 
-        init(_ flags: FlagReader) {
+        init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
+            self.checkBuckets = checkBuckets
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "Forget this disconnected volume server (host:port).")
             selection = ClusterVolumes(flags, isRequired: false)
@@ -84,6 +88,8 @@ extension VolumeAdmin {
         func run() throws {
             let ids = try selection?.ids(admin.masters) ?? []
             let node = node
+            let buckets = try BucketsAtStake(ids, admin.masters)
+            defer { buckets.review(with: checkBuckets) }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()

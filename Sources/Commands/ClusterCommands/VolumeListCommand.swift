@@ -8,14 +8,16 @@ import ReplicaControl
 
 /// The admin subcommands of `weed volume`.
 enum VolumeAdmin {
-    static let commands = [
-        List.command, Files.command, Verify.command, Mark.command, Replication.command,
-        Grow.command, Vacuum.command, Coding.encodeCommand, Coding.tierCommand,
-        Coding.decodeCommand, Move.command,
-        Balance.command.alias(from: "weed cluster"), Repair.command,
-        Merge.command, Accept.command, Forget.command, Jobs.command.alias(from: "weed"),
-        Delete.command,
-    ]
+    static func commands(_ checkBuckets: @escaping BucketCheck) -> [Command] {
+        [
+            List.command, Files.command, Verify.command, Mark.command, Replication.command,
+            Grow.command, Vacuum.command, Coding.encodeCommand, Coding.tierCommand,
+            Coding.decodeCommand(checkBuckets), Move.command,
+            Balance.command.alias(from: "weed cluster"), Repair.command,
+            Merge.command, Accept.command(checkBuckets), Forget.command(checkBuckets),
+            Jobs.command.alias(from: "weed"), Delete.command(checkBuckets),
+        ]
+    }
 
     /// The values of `weed volume list -state`.
     enum Selection: String, CaseIterable, FlagValue {

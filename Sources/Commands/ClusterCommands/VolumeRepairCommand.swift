@@ -120,23 +120,27 @@ extension VolumeAdmin {
 
     /// `weed volume accept`.
     struct Accept: Previewable {
-        static let command = Command(
-            "accept", "Discard the changes that only a volume's missing replicas have.",
-            details: """
-                weed volume accept 3
-                weed volume accept -node=10.0.0.1:8080 3
+        static func command(_ checkBuckets: @escaping BucketCheck) -> Command {
+            Command(
+                "accept", "Discard the changes that only a volume's missing replicas have.",
+                details: """
+                    weed volume accept 3
+                    weed volume accept -node=10.0.0.1:8080 3
 
-                The volume continues with the replicas that are connected. If those are stale, the \
-                uploads that they missed return 404, and the overwrites and deletes are undone. If \
-                a missing replica returns with such changes, it is kept, and `weed volume merge \
-                -node=<server> <volume>` recovers them.
-                """, DryRun.option(Accept.init))
+                    The volume continues with the replicas that are connected. If those are stale, the \
+                    uploads that they missed return 404, and the overwrites and deletes are undone. If \
+                    a missing replica returns with such changes, it is kept, and `weed volume merge \
+                    -node=<server> <volume>` recovers them.
+                    """, DryRun.option { Accept($0, checkBuckets) })
+        }
 
         let admin: AdminFlags
         let node: PeerAddress?
         let selection: ClusterVolumes
+        private let checkBuckets: BucketCheck
 
-        init(_ flags: FlagReader) {
+        init(_ flags: FlagReader, _ checkBuckets: @escaping BucketCheck) {
+            self.checkBuckets = checkBuckets
             admin = AdminFlags(flags, isDestructive: true)
             node = flags.node("node", "The server (host:port) whose stale replica becomes current.")
             selection = ClusterVolumes(flags)
@@ -168,6 +172,8 @@ extension VolumeAdmin {
         func run() throws {
             let ids = try selection.ids(admin.masters)
             let node = node
+            let buckets = try BucketsAtStake(ids, admin.masters)
+            defer { buckets.review(with: checkBuckets) }
             let outcomes = Outcomes(admin.format)
             try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
                 try await cluster.requireJobs()

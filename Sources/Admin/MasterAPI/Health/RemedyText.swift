@@ -1,3 +1,4 @@
+import Allocation
 import Cluster
 import Master
 import Model
@@ -87,7 +88,12 @@ struct RemedyText {
             let files = count("file") { Int(clamping: $0.set.members[0].info.files) }
             return "gives up whatever cannot be read of \(files)"
         case .discardShards: return "deletes \(count("shard") { $0.set.unlistedShards.count })"
-        case .forget: return "makes every file of \(named.count) return 404"
+        case .forget:
+            let buckets = advice.view.topology.catalog.buckets
+            let hasBucket = volumes.contains { buckets.owner(of: $0.set.row.collection) != nil }
+            return hasBucket
+                ? "gives up every file of \(named.count), and the S3 objects that need them"
+                : "makes every file of \(named.count) return 404"
         case .delete: return "deletes \(named.count)"
         default: return nil
         }

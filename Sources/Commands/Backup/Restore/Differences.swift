@@ -63,8 +63,12 @@ struct Differences {
         case .unreadable:
             return "\(restore("-damaged")) replaces only the \(files) with the backup's version"
         case .unrestorable:
+            let forBucket = BucketName(collection: backup.collection).map {
+                "; in an S3 bucket, which takes no changes by id, "
+                    + "\(commands.weed("bucket check \($0)")) lists the objects instead"
+            }
             return "\(commands.weed("volume verify \(backup.volume)")) lists the whole ids, under "
-                + "which to upload the \(files) again, or to delete them"
+                + "which to upload the \(files) again, or to delete them\(forBucket ?? "")"
         case .missing:
             return "only if the volume has lost files, run \(restore("-lost")), which puts back "
                 + "\(files), and so revives any of them that a client has deleted"

@@ -6,11 +6,36 @@ import Locks
 import Model
 import ReplicaControl
 
-/// Checks the buckets after names and data have come from another site, and deletes no name.
+/// Checks buckets whose names and data may no longer fit together, and deletes no name.
 struct BucketAftercare {
     let masters: MasterList
     /// Returns what follows the sentence about a bucket.
     var remedy: (BucketName) -> String = { _ in "" }
+    /// Whether an operator has given up files, so that the losses are expected and only counted.
+    private var expectsLosses = false
+
+    init(masters: MasterList) { self.masters = masters }
+
+    /// Tells the operator and `weed status` which of these buckets have lost objects with a volume.
+    static func reportLosses(of buckets: [BucketName], at masters: MasterList) {
+        func check(_ bucket: BucketName) -> String {
+            PrintedCommand.weed(
+                "bucket check \(bucket)", master: masters.isGiven ? masters.argument : nil)
+        }
+        var aftercare = BucketAftercare(masters: masters)
+        aftercare.expectsLosses = true
+        aftercare.remedy = { ". \(check($0)) lists the names without data" }
+        let problems: [String]
+        do {
+            let session = try BucketSession(masters)
+            let existing = try session.run { try await BucketLife.all(session.link) }
+            problems = try aftercare.run(
+                in: buckets.filter(existing.contains), droppingUploadsBefore: nil)
+        } catch {
+            problems = buckets.map { "bucket \($0) was not checked: \(error); run \(check($0))" }
+        }
+        for text in problems { Terminal.error(Terminal.line("weed: \(text)")) }
+    }
 
     /// Prints each restored or lost name, and returns a sentence for each bucket that needs attention.
     func run(in buckets: [BucketName]? = nil, droppingUploadsBefore time: UInt64?) throws
@@ -35,9 +60,13 @@ struct BucketAftercare {
             let lost = Mutex(0)
             do {
                 if let error = failures[name] { throw error }
-                try session.run(in: name.description) { bucket in
+                if expectsLosses { Terminal.error("weed: checking bucket \(name)") }
+                try session.run(in: name.description) { [expectsLosses] bucket in
+                    // The finding comes first, so that it stands if the check fails or is interrupted.
+                    if expectsLosses { await SweepRecord.noteCheck(of: bucket, hasLosses: true) }
                     let repair = BucketRepair(bucket, isDryRun: false) { object, outcome in
                         if outcome == .lost { lost.withLock { $0 += 1 } }
+                        if outcome == .lost, expectsLosses { return }
                         Terminal.error(
                             "weed: bucket \(name): \(ObjectSelection.quoted(object)) is \(outcome)")
                     }

@@ -16,7 +16,11 @@ struct VolumeCommand: Runnable, ServerRunnable {
 
             On the first SIGTERM or SIGINT the server leaves the cluster, keeps serving for \
             -preStopSeconds, and stops. A second signal stops it immediately.
-            """, commands: ClusterCommandSet.volumes, VolumeCommand.init)
+            """, commands: subcommands, VolumeCommand.init)
+
+    private static let subcommands = ClusterCommandSet.volumes {
+        BucketAftercare.reportLosses(of: $1, at: $0)
+    }
 
     let process: ProcessFlags
     let store: StoreFlags
@@ -77,7 +81,7 @@ struct VolumeCommand: Runnable, ServerRunnable {
         {
             throw UsageError(
                 "pass -dir=<directory> to start a volume server, or name a subcommand: "
-                    + ClusterCommandSet.volumes.map(\.name).joined(separator: ", "))
+                    + Self.subcommands.map(\.name).joined(separator: ", "))
         }
         let (settings, volume) = try settings()
         try ServerProcess(settings, process) { context in
