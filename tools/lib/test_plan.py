@@ -31,9 +31,11 @@ SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests",
 
 # These Swift tests have steps of their own. The step of a target runs all others.
 SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold|mirroredBucketsHold)"
-SIMULATOR_TESTS = "/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun)"
+LONG_ARRIVALS = "coldDataArrivesOnDisks|aVolumeThatIsEncodedOnThePrimary|aBlockedStepIsNamed"
+SIMULATOR_TESTS = f"/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun|{LONG_ARRIVALS})"
 # These take minutes without optimization, so they run in the system suite.
-LONG_PLANT_TESTS = r"\.(Years|Cluster)SimulationTests/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs)"
+LONG_PLANT_TESTS = (r"\.(Years|Cluster)SimulationTests/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs)"
+                    rf"|\.ArrivalTests/({LONG_ARRIVALS})")
 SEAWEEDFS_TESTS = r"\.SeaweedFS(Master|Peers|VolumeServer)Tests/"
 PROCESS_TARGET = "ProcessTests"
 # The name of the step, and of the suite, that `--filter` makes.
@@ -192,7 +194,7 @@ def full() -> list[Step]:
             "s3-drills": "Tests/System/s3_drills.py --only dead_disk,full",
             "s3-mirror": "Tests/System/s3_mirror.py --only takeover",
             "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
-            "s3-status": "Tests/System/s3_status.py --only logs,missing,pages",
+            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,pages",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
