@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
-"""Fills one bucket with S3_OBJECTS small objects, and checks its listings through a restart, a vacuum and a move.
+"""Checks large and many buckets, and prints their costs.
 
-It prints the processor time of each request at a hundredth of the objects and at all of them, and the longest time that a
-change of a name has taken during each event. The bucket has two replicas. It needs wrk, and WEED_BINARY.
+    few, many   the processor time of each request at a hundredth of S3_OBJECTS and at all of them; `many` also checks the listings
+                through a restart, a vacuum and a move, and prints the longest time that a change has taken during each
+    upkeep      the processor time and memory of a check and of a sweep of S3_OBJECTS
+    idle        the processor time of an idle cluster, without buckets and with S3_BUCKETS
+
+The large bucket has two replicas. This needs wrk, and WEED_BINARY.
 """
 
 import os
 import re
+import resource
 import shutil
 import subprocess
 import sys
@@ -22,9 +27,11 @@ from bucket_files import write_bucket
 from cells import check
 from harness import say
 from local_cluster import run_scenarios
+from processes import precise_seconds
 from s3_client import S3, GatewayCluster
 
 COUNT = int(os.environ.get("S3_OBJECTS", 1_000_000))
+BUCKETS = int(os.environ.get("S3_BUCKETS", 1000))
 # The names of new objects begin here, and this many of them include one checkpoint of the index.
 NEW, CHECKPOINT = 10**8, 66_000
 # wrk discards its first request, and ends only by time, so the script ends it once every name has been asked for.
@@ -47,8 +54,7 @@ end
 
 
 def processor_seconds(lab):
-    fields = [Path(f"/proc/{node.pid}/stat").read_text().split()[13:15] for node in lab.nodes if node.is_running()]
-    return sum(int(ticks) for pair in fields for ticks in pair) / os.sysconf("SC_CLK_TCK")
+    return sum(precise_seconds(node.pid) for node in lab.nodes if node.is_running())
 
 
 def await_rest(lab):
@@ -77,8 +83,8 @@ def page(s3, first):
     check(re.findall(rb"<Key>(\d+)", body) == [b"%09d" % number for number in range(first, min(COUNT, first + 1000))], f"the page at {first} is wrong")
 
 
-def fill(lab, count):
-    """Starts a cluster with a bucket of this size, and prints what its requests cost."""
+def start(lab, count):
+    """Starts a cluster with a bucket of this size."""
     lab.timeout = 1800
     lab.keys(anonymous=["Admin"])
     lab.start(0, flags=["-defaultReplication=001"])
@@ -91,6 +97,12 @@ def fill(lab, count):
     lab.wait("the bucket", lambda: s3.get("many"))
     await_rest(lab)
     say(f"{count} objects were indexed in {time.monotonic() - began:.0f} s")
+    return s3
+
+
+def fill(lab, count):
+    """Starts a cluster with a bucket of this size, and prints what its requests cost."""
+    s3 = start(lab, count)
     say(f"get {load(lab, s3, 'get', 0, count, 30_000)} µs, page {load(lab, s3, 'list', 0, count, 500)} µs, put {load(lab, s3, 'put', NEW, count, CHECKPOINT)} µs")
     return s3
 
@@ -154,5 +166,38 @@ def many(lab, random):
     events(lab, s3, random)
 
 
+def upkeep(lab, _):
+    start(lab, COUNT), lab.healthy()
+
+    def seconds():
+        return processor_seconds(lab), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    for command, result in ("bucket check", f"{COUNT} checked"), ("bucket sweep -dryRun", f"0 of {COUNT}"):
+        await_rest(lab)
+        before = seconds()
+        lab.run(command, "many", says=result)
+        servers, own = ((after - began) / COUNT * 1e6 for after, began in zip(seconds(), before))
+        peak = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
+        say(f"{command}: {own:.1f} µs an object in the command, and {servers:.1f} µs in the servers; no command took more than {peak} MiB")
+
+
+def idle(lab, _):
+    lab.timeout = 600
+    lab.start(0)
+    lab.join(lab.new_server(f"-max={20 * BUCKETS}"))
+    s3 = S3(lab.gateway().port)
+
+    def share():
+        """Returns the percentage of a core, over a time that begins after the last checkpoint."""
+        time.sleep(90)
+        before = processor_seconds(lab)
+        time.sleep(120)
+        return (processor_seconds(lab) - before) / 1.2
+    without = share()
+    for number in range(BUCKETS):
+        s3.put(f"idle{number}"), s3.put(f"idle{number}/a", b"a")
+    say(f"{without:.2f} % of a core without buckets, and {share():.2f} % with {BUCKETS} in {len(lab.volumes('s3'))} volumes")
+    check(all(s3.get(f"idle{number}/a") == b"a" for number in range(BUCKETS)), "an object has changed")
+
+
 if __name__ == "__main__":
-    run_scenarios("many-objects", __doc__, [few, many], GatewayCluster)
+    run_scenarios("many-objects", __doc__, [few, many, upkeep, idle], GatewayCluster)
