@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Long runs are computed as three stretches at once.
-    @Test(arguments: [12_287, 12_288, 12_289, 24_576, 40_000])
+    @Test(arguments: [767, 768, 769, 10_000, 12_287, 12_288, 12_289, 24_576, 40_000])
     func longRuns(_ length: Int) {
         var generator = SeededGenerator(seed: UInt64(length))
         let bytes = (0..<length).map { _ in UInt8.random(in: .min ... .max, using: &generator) }

@@ -38,16 +38,17 @@ static uint32_t software(uint32_t crc, const unsigned char *p, size_t n) {
 // One step of the instruction takes three cycles and a new one can begin every cycle: three stretches at once
 // cost as much as one. Their results are joined by advancing a checksum over a stretch of zeros, which is linear
 // in its bits and therefore four look-ups.
-#define STRETCH 4096
-static uint32_t advance_table[4][256];
+// The short stretches are for what the long ones leave, and for small files.
+enum { LONG_STRETCH = 4096, SHORT_STRETCH = 256 };
+typedef uint32_t advance_table[4][256];
+static advance_table long_advance, short_advance;
 static pthread_once_t advance_once = PTHREAD_ONCE_INIT;
 
-static void make_advance_table(void) {
-    pthread_once(&table_once, make_table);
+static void make_advance_table(advance_table result, size_t stretch) {
     uint32_t bits[32];
     for (int i = 0; i < 32; i++) {
         uint32_t c = 1u << i;
-        for (int k = 0; k < STRETCH; k++) c = (c >> 8) ^ table[0][c & 255];
+        for (size_t k = 0; k < stretch; k++) c = (c >> 8) ^ table[0][c & 255];
         bits[i] = c;
     }
     for (int byte = 0; byte < 4; byte++) {
@@ -56,14 +57,19 @@ static void make_advance_table(void) {
             for (int bit = 0; bit < 8; bit++) {
                 if (value & (1 << bit)) c ^= bits[byte * 8 + bit];
             }
-            advance_table[byte][value] = c;
+            result[byte][value] = c;
         }
     }
 }
 
-static inline uint32_t advance(uint32_t c) {
-    return advance_table[0][c & 255] ^ advance_table[1][(c >> 8) & 255] ^ advance_table[2][(c >> 16) & 255] ^
-           advance_table[3][c >> 24];
+static void make_advance_tables(void) {
+    pthread_once(&table_once, make_table);
+    make_advance_table(long_advance, LONG_STRETCH);
+    make_advance_table(short_advance, SHORT_STRETCH);
+}
+
+static inline uint32_t advance(advance_table by, uint32_t c) {
+    return by[0][c & 255] ^ by[1][(c >> 8) & 255] ^ by[2][(c >> 16) & 255] ^ by[3][c >> 24];
 }
 
 #if defined(__x86_64__)
@@ -94,22 +100,27 @@ static int has_hardware(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
 static int has_hardware(void) { return 0; }
 #endif
 
+HARDWARE static inline uint32_t three_stretches(uint32_t c, const unsigned char *p, size_t stretch, advance_table by) {
+    uint32_t second = 0, third = 0;
+    for (size_t i = 0; i < stretch; i += 8) {
+        uint64_t words[3];
+        memcpy(&words[0], p + i, 8);
+        memcpy(&words[1], p + stretch + i, 8);
+        memcpy(&words[2], p + 2 * stretch + i, 8);
+        c = STEP8(c, words[0]);
+        second = STEP8(second, words[1]);
+        third = STEP8(third, words[2]);
+    }
+    return advance(by, advance(by, c) ^ second) ^ third;
+}
+
 HARDWARE static uint32_t hardware(uint32_t c, const unsigned char *p, size_t n) {
-    if (n >= 3 * STRETCH) pthread_once(&advance_once, make_advance_table);
-    while (n >= 3 * STRETCH) {
-        uint32_t second = 0, third = 0;
-        for (size_t i = 0; i < STRETCH; i += 8) {
-            uint64_t words[3];
-            memcpy(&words[0], p + i, 8);
-            memcpy(&words[1], p + STRETCH + i, 8);
-            memcpy(&words[2], p + 2 * STRETCH + i, 8);
-            c = STEP8(c, words[0]);
-            second = STEP8(second, words[1]);
-            third = STEP8(third, words[2]);
-        }
-        c = advance(advance(c) ^ second) ^ third;
-        p += 3 * STRETCH;
-        n -= 3 * STRETCH;
+    if (n >= 3 * SHORT_STRETCH) pthread_once(&advance_once, make_advance_tables);
+    for (; n >= 3 * LONG_STRETCH; p += 3 * LONG_STRETCH, n -= 3 * LONG_STRETCH) {
+        c = three_stretches(c, p, LONG_STRETCH, long_advance);
+    }
+    for (; n >= 3 * SHORT_STRETCH; p += 3 * SHORT_STRETCH, n -= 3 * SHORT_STRETCH) {
+        c = three_stretches(c, p, SHORT_STRETCH, short_advance);
     }
     while (n >= 8) {
         uint64_t word;
