@@ -14,6 +14,8 @@ extension Volume {
         /// Whether SeaweedFS wrote `staleFiles`, in which case they may hold changes that the data
         /// file lacks.
         var isForeign: Bool
+        /// The file that already has the bytes which were truncated after `fileLength`.
+        var tornCopy: String?
 
         /// Whether a SeaweedFS index must be read before the first change.
         var hasForeignIndex: Bool { isForeign && !staleFiles.isEmpty }
@@ -29,7 +31,7 @@ extension Volume {
         }
         guard let preparation else { return }
         if preparation.fileLength > end {
-            try truncateTornEnd(generation.data, at: end, length: preparation.fileLength)
+            try truncateTornEnd(generation.data, at: end, preparation)
         }
         if !preparation.staleFiles.isEmpty {
             if preparation.isForeign {
@@ -50,24 +52,57 @@ extension Volume {
         state.withLock { $0.preparation = nil }
     }
 
+    /// The number of bytes of a torn tail that exist twice while it is saved.
+    static let tornPieceBytes: UInt64 = 4 << 20
+
     /// Truncates the bytes after the last needle, saving them first unless they are all zeros.
     private func truncateTornEnd(
-        _ data: DataFile, at end: UInt64, length: UInt64
+        _ data: DataFile, at end: UInt64, _ preparation: Preparation
     ) throws(NeedleError) {
-        if try !data.isZero(from: end, to: length) {
-            let path = paths.torn(at: end)
-            try disk { () throws(DiskError) in
-                let copy = try environment.disk.open(path, .createOrTruncate)
-                try copy.copy(from: data, at: end, to: 0, length: length - end)
-                try copy.sync()
-                try environment.disk.syncDirectory(paths.directory)
+        let tail = end..<preparation.fileLength
+        if try !data.isZero(from: end, to: tail.upperBound) {
+            let path = preparation.tornCopy ?? paths.torn(at: end)
+            environment.space.makeRoom(for: min(Self.tornPieceBytes, UInt64(tail.count)))
+            do throws(DiskError) {
+                try move(tail, of: data, to: path, isNew: preparation.tornCopy == nil)
+            } catch {
+                // A copy that holds nothing of its own would only keep the disk full.
+                if state.withLock({ $0.preparation?.tornCopy == nil }) {
+                    try? environment.disk.remove(path)
+                }
+                throw NeedleError(error)
             }
             environment.logger.warning(
-                "volume \(id): \(length - end) bytes at offset \(end) are not a complete needle; saved to \(path)"
+                "volume \(id): \(tail.count) bytes at offset \(end) are not a complete needle; saved to \(path)"
             )
         }
         try disk { () throws(DiskError) in try data.file.truncate(to: end) }
         try sync(data)
+    }
+
+    /// Saves a tail from its end, and truncates all but its first piece.
+    ///
+    /// The tail of a large upload may exceed the free space, and no delete is possible before it is gone.
+    private func move(
+        _ tail: Range<UInt64>, of data: DataFile, to path: String, isNew: Bool
+    ) throws(DiskError) {
+        let copy = try environment.disk.open(path, isNew ? .createOrTruncate : .readWrite)
+        let end = tail.lowerBound
+        for start in stride(from: end, to: tail.upperBound, by: Int(Self.tornPieceBytes)).reversed()
+        {
+            let length = min(Self.tornPieceBytes, tail.upperBound - start)
+            try copy.copy(from: data, at: start, to: start - end, length: length)
+            try copy.sync()
+            if start + length == tail.upperBound {
+                try environment.disk.syncDirectory(paths.directory)
+            }
+            guard start > end else { return }
+            state.withLock {
+                $0.preparation?.tornCopy = path
+                $0.preparation?.fileLength = start
+            }
+            try data.file.truncate(to: start)
+        }
     }
 
     /// Returns whether a zero-size record is marked as an empty file rather than a tombstone.

@@ -279,4 +279,28 @@ import Testing
         try check(again)
         again.close()
     }
+
+    @Test func aLongTailIsMovedInPiecesAndAFullDiskLosesNone() throws {
+        let (disk, bench, volume) = try make()
+        volume.close()
+        let end = try bench.scratch.bytes("1.dat").count
+        let piece = Int(Volume.tornPieceBytes)
+        let gap = [UInt8](repeating: 0, count: piece - 500)
+        let tail = pattern(8, 500) + gap + pattern(9, 500)
+        try bench.scratch.edit("1.dat") { $0 += tail }
+        let (again, _) = try bench.open()
+        var saved: [String] { bench.scratch.names.filter { $0.contains(".torn-") } }
+        disk.fail(.copy, "", code: ENOSPC)
+        #expect(throws: NeedleError.self) { try again.drop(1) }
+        #expect(saved == [])
+        #expect(try bench.scratch.bytes("1.dat").count == end + tail.count)
+        disk.fail(.copy, "", number: 2, code: ENOSPC)
+        #expect(throws: NeedleError.self) { try again.drop(1) }
+        #expect(try bench.scratch.bytes("1.dat").count == end + piece)
+        try again.put(50, [1])
+        let isWhole = try saved.map(bench.scratch.bytes) == [tail]
+        #expect(isWhole)
+        try check(again)
+        again.close()
+    }
 }
