@@ -54,10 +54,9 @@ func run(_ command: String, _ words: [String], on volume: Volume) async throws {
 do {
     let words = CommandLine.arguments
     guard words.count >= 3 else { throw Mistake(description: usage) }
-    let store = try await VolumeStore.open(directory: words[1])
-    // A store that is not shut down, as after an error here, recovers when it is next opened.
-    try await run(words[2], Array(words[3...]), on: store.openVolume(1))
-    await store.shutdown()
+    try await VolumeStore.withStore(directory: words[1]) { store in
+        try await run(words[2], Array(words[3...]), on: store.openVolume(1))
+    }
 } catch {
     try? FileHandle.standardError.write(contentsOf: Data("\(error)\n".utf8))
     exit(1)

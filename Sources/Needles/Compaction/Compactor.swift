@@ -111,6 +111,7 @@ struct Compactor: ~Copyable, Sendable {
     private var wasAborted: Bool { isAborted.load(ordering: .sequentiallyConsistent) }
 
     private func checkAbort(of volume: Volume) throws(NeedleError) {
+        if volume.committer.isClosed { throw .closed(volume.id) }
         if wasAborted { throw .invalid("volume \(volume.id): the compaction was stopped") }
     }
 

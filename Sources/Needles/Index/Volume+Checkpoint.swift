@@ -1,3 +1,4 @@
+import Glibc
 import Bytes
 import Log
 import Model
@@ -171,6 +172,8 @@ extension Volume {
     /// Blocks.
     func finish() {
         committer.close()
+        // A vacuum now gives up, and must remove its files before another store owns the directory.
+        while runningVacuums.load(ordering: .sequentiallyConsistent) > 0 { usleep(1000) }
         let finished: Result<Void, NeedleError> = Result { () throws(NeedleError) in
             try exclusively { () throws(NeedleError) in
                 try self.syncIfDirty()

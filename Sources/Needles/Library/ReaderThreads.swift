@@ -18,8 +18,10 @@ final class ReaderThreads: Sendable {
         }
     }
 
-    /// Lets the threads end once they have finished their jobs.
-    func release() { _ = started.withLock { $0.take() } }
+    /// Lets the threads end once they have finished their jobs; later jobs run on the caller's thread.
+    func release() {
+        _ = started.withLock { exchange(&$0, with: WorkerPool(name: "values", count: 0)) }
+    }
 }
 
 extension WorkerPool {

@@ -141,9 +141,13 @@ extension Volume {
     /// Frees the space of deleted, replaced and expired values: ``compact()`` and ``commitCompaction()``
     /// in one call.
     ///
-    /// Reads and writes go on meanwhile. Needs free space for a copy of the live values.
+    /// Reads and writes go on meanwhile. Needs free space for a copy of the live values. Throws if
+    /// another vacuum of the volume is running, or if the store is closed meanwhile.
     public func vacuum() async throws(NeedleError) {
         try await WorkerPool.performAlone("vacuum") { () throws(NeedleError) in
+            self.runningVacuums.add(1, ordering: .sequentiallyConsistent)
+            defer { self.runningVacuums.subtract(1, ordering: .sequentiallyConsistent) }
+            if self.committer.isClosed { throw .closed(self.id) }
             try self.compact()
             try self.commitCompaction()
         }

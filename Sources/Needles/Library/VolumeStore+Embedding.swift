@@ -37,6 +37,23 @@ extension VolumeStore {
         }
     }
 
+    /// Opens a store, runs `body`, and shuts the store down, also if `body` throws.
+    public static func withStore<Value>(
+        directory: String, sync: SyncMode = .always, logger: Logger = .silent,
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: (VolumeStore) async throws -> Value
+    ) async throws -> Value {
+        let store = try await open(directory: directory, sync: sync, logger: logger)
+        do {
+            let value = try await body(store)
+            await store.shutdown()
+            return value
+        } catch {
+            await store.shutdown()
+            throw error
+        }
+    }
+
     /// Returns a volume like ``openOrCreate(_:collection:)``, without blocking the caller's thread.
     public func openVolume(
         _ id: VolumeID, collection: String = ""
@@ -47,9 +64,14 @@ extension VolumeStore {
     }
 
     /// Closes the store like ``close()``, without blocking the caller's thread.
+    ///
+    /// If another task is closing the store, this call waits until the directory is free.
     public func shutdown() async {
         // An async overload of `close` would break the released calls in async functions.
-        try? await WorkerPool.performAlone("close") { () throws(NeedleError) in self.close() }
+        try? await WorkerPool.performAlone("close") { () throws(NeedleError) in
+            self.close()
+            while !self.table.hasEnded.load(ordering: .relaxed) { usleep(1000) }
+        }
     }
 
     /// Returns the volume with this id, creating it in `collection` if necessary.

@@ -58,8 +58,8 @@ final class SpaceGate: Sendable {
         }
     }
 
-    /// Sets the callback that measures the disk when the allowance is used up.
-    func onExhaustion(_ body: @escaping @Sendable () -> Void) { remeasure.set(body) }
+    /// Sets or removes the callback that measures the disk when the allowance is used up.
+    func onExhaustion(_ body: (@Sendable () -> Void)?) { remeasure.set(body) }
 
     /// Sets how much may be written before the next measurement.
     func allow(_ bytes: UInt64) { allowance.store(Int64(clamping: bytes), ordering: .relaxed) }

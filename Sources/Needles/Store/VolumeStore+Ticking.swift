@@ -6,7 +6,7 @@ import Locks
 
 /// The periodic work of a store.
 ///
-/// The threads do not retain the store, so that releasing the store can stop them.
+/// The threads do not retain the store, so that releasing one without open volumes can stop them.
 extension VolumeStore {
     /// The interval of the periodic threads, unless the sync interval is shorter.
     private static let tickMilliseconds = 200

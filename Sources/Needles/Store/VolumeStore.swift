@@ -5,6 +5,8 @@ package import Platform
 import Locks
 
 /// The volumes of one server, in all its directories.
+///
+/// A store that has volumes stays open, and keeps its directories locked, until it is closed.
 public final class VolumeStore: Sendable {
     enum Slot: Sendable {
         case open(Volume)
@@ -50,6 +52,8 @@ public final class VolumeStore: Sendable {
         /// Whether the store has finished closing, which stops the disk monitoring thread.
         let hasEnded = Atomic(false)
         let changeHandlers = Mutex<[@Sendable () -> Void]>([])
+        /// The locks of the directories, which must last as long as any volume can write.
+        let locks = Mutex<[DirectoryLock]>([])
 
         /// The number of volumes that are listed at a time, because requests need the same lock.
         private static let pageSize = 1024
@@ -121,7 +125,6 @@ public final class VolumeStore: Sendable {
     package var bulkPolicy: BulkWriter.Policy? { bypass?.bulkPolicy }
     /// The thread that saves the ``Inventory``.
     let recorder: WorkerPool
-    private let locks: Mutex<[DirectoryLock]>
     /// The server's persistent id, which is the id of its first usable directory.
     public let serverID: String
     /// The persistent id of each directory; empty for an unusable one.
@@ -174,7 +177,7 @@ public final class VolumeStore: Sendable {
         space = DirectorySpace(
             configuration, table: table, failures: found.map(VolumeStore.failure),
             readOnly: overlay.directories, workers: workers)
-        locks = Mutex(usable.map(\.lock))
+        table.locks.withLock { $0 = usable.map(\.lock) }
         serverID = usable[0].id
         directoryIDs = found.map { (try? $0.get().id) ?? "" }
         usableDirectories = usable.map(\.path)
@@ -237,8 +240,19 @@ public final class VolumeStore: Sendable {
     }
 
     deinit {
-        table.state.withLock { $0.isClosed = true }
+        // A program may have kept only a volume, which needs the locks and the periodic syncs.
+        let isClosed = table.state.withLock { $0.isClosed }
+        guard isClosed || table.volumes.allSatisfy({ $0.state.withLock { $0.isClosed } }) else {
+            return
+        }
+        // Volumes and gates refer back to the table, so nothing else would close their files.
+        _ = table.state.withLock { state in
+            state.isClosed = true
+            return Swift.exchange(&state.slots, with: SlotTable(changes: state.slots.changes))
+        }
+        for gate in space.gates { gate.onExhaustion(nil) }
         table.hasEnded.store(true, ordering: .relaxed)
+        table.locks.withLock { $0 = [] }
     }
 
     private func warnAboutNetworkFileSystems() {
@@ -319,7 +333,7 @@ public final class VolumeStore: Sendable {
         table.state.withLock { $0.abandoned = abandoned.map { configuration.directories[$0].path } }
         overlay.remove()
         // Keep the locks if a disk has stalled, because blocked threads may still write to it.
-        if abandoned.isEmpty { locks.withLock { $0 = [] } }
+        if abandoned.isEmpty { table.locks.withLock { $0 = [] } }
         return missing ?? []
     }
 
