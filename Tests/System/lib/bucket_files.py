@@ -19,8 +19,8 @@ def write_bucket(directory: Path, count: int, age: int = 10) -> None:
         return body + bytes(8 - len(body) % 8)
     digest = functools.reduce(lambda value, byte: (value ^ byte) * 0x100000001B3 % 2**64, b"many", 0xCBF29CE484222325)
     with open(directory / f"s3names_many_{digest >> 32 | 1 << 31:x}_1.dat", "wb") as names, open(directory / "s3_many_2.dat", "wb") as chunks:
-        for file in names, chunks:
-            file.write(b"\3\1" + bytes(6) + needle(0, struct.pack(">BBQQ19x", 1, 4, 1, now // 10**6)))
+        for file, marker in (names, struct.pack(">BBQQ19x", 1, 4, 1, now // 10**6)), (chunks, b"S3 data\n"):
+            file.write(b"\3\1" + bytes(6) + needle(0, marker))
         chunks.writelines(needle(number + 1, b"%32d" % number) for number in range(count))
         for entry in sorted((int.from_bytes(hashlib.sha256(b"%09d" % number).digest()[:8], "big") | 3 << 62) << 32 | number for number in range(count)):
             key, number = divmod(entry, 2**32)
