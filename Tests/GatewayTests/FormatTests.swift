@@ -47,6 +47,8 @@ import Testing
         #"{"name": "a", "credentials": [{"accessKey": "k", "secretKey": hidden}]}"#,
         #"{"name": "a", "credentials": [{"accessKey": "", "secretKey": "hidden"}]}"#,
         #"{"name": "a", "credentials": [{"secretKey": "hidden"}]}"#,
+        #"{"name": "a", "credentials": [{"accessKey": "k", "secretKey": "hidden "}]}"#,
+        #"{"name": "a", "credentials": [{"accessKey": " k", "secretKey": "hidden"}]}"#,
         #"{"name": "a", "policyNames": ["deny"]}"#, "",
     ])
     func aBadKeyFileIsRefusedWithoutQuotingASecret(identity: String) {
