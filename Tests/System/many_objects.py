@@ -175,7 +175,7 @@ def upkeep(lab, _):
         await_rest(lab)
         before = seconds()
         lab.run(command, "many", says=result)
-        servers, own = ((after - began) / COUNT * 1e6 for after, began in zip(seconds(), before))
+        servers, own = ((after - began) / COUNT * 1e6 for after, began in zip(seconds(), before, strict=True))
         peak = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
         say(f"{command}: {own:.1f} µs an object in the command, and {servers:.1f} µs in the servers; no command took more than {peak} MiB")
 
