@@ -16,11 +16,13 @@ package struct Upkeep: Sendable {
     private let cache: BucketCache
     private let interval: Duration
     private let logger: Logger
+    private let hasFailedReload: @Sendable () -> Bool
 
     package init(
         _ cluster: ClusterLink.OnLoop, _ cache: BucketCache, address: String, interval: Duration,
-        logger: Logger
+        logger: Logger, hasFailedReload: @escaping @Sendable () -> Bool
     ) {
+        self.hasFailedReload = hasFailedReload
         self.address = address
         self.cluster = cluster
         self.cache = cache
@@ -110,6 +112,7 @@ package struct Upkeep: Sendable {
     private func announce() async -> LeaderReply? {
         var request = LeaderRequest(.report)
         request.gateway = address
+        request.hasFailedReload = hasFailedReload()
         return try? await cluster.ask(request)
     }
 

@@ -6,6 +6,7 @@
     given_up    the commands that give up a bucket's files leave a report of the objects that they cost
     findings    what stops a sweep is reported, also by another leader and gateway, until it is resolved
     overdue     a sweep that never ends
+    key_file    a refused key file is reported until it is corrected or put back
     pages       the list of buckets, and hostile names in pages
     admitted    only admitted callers see names, also with TLS and tokens
     logs        the access log names a key's owner, and no log has a secret, a signature or a policy
@@ -206,6 +207,18 @@ def overdue(lab, _):
     check(not lab.trouble("not been swept"), "the note stays after a sweep")
 
 
+def key_file(lab, _):
+    lab.begin(flags=[f"-metricsPort={(metrics := lab.free_port())}"])
+    path = lab.base / "s3.json"
+    valid = path.read_text()
+    for corrected in valid, valid + "\n":
+        path.write_text(valid.replace("]}]", "]},,]"))
+        lab.wait("the report", lambda: lab.run("status", code=1, says="refused its changed key file"))
+        check(b"weed_security_reload_failed 1" in lab.request(metrics, "/metrics").body, "no alert would fire")
+        path.write_text(corrected), lab.healthy()
+        check(b"weed_security_reload_failed 0" in lab.request(metrics, "/metrics").body, "the alert stays")
+
+
 class Page(HTMLParser):
     """A page's tags, its links by their text, and the first cells of its rows."""
 
@@ -307,4 +320,4 @@ def logs(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-status", __doc__, [spare, missing, given_up, findings, overdue, pages, admitted, logs], Lab)
+    run_scenarios("s3-status", __doc__, [spare, missing, given_up, findings, overdue, key_file, pages, admitted, logs], Lab)

@@ -194,7 +194,7 @@ def full() -> list[Step]:
             "s3-drills": "Tests/System/s3_drills.py --only dead_disk,full",
             "s3-mirror": "Tests/System/s3_mirror.py --only takeover",
             "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
-            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,pages",
+            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,key_file,pages",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {

@@ -11,7 +11,7 @@ package struct BucketNotes: Sendable {
 
     /// The number by which gateways notice a new leader, who needs all findings again.
     private let term = UInt64.random(in: 1 ... .max)
-    private var seen: [String: ContinuousClock.Instant] = [:]
+    private var seen: [String: (time: ContinuousClock.Instant, hasFailedReload: Bool)] = [:]
     /// The findings by names volume, so that none passes to a later bucket of the same name.
     package private(set) var findings: [VolumeID: SweepFinding] = [:]
     /// Whether each volume that ``MarkerSurvey`` has asked for has its marker, and until when that holds.
@@ -20,15 +20,24 @@ package struct BucketNotes: Sendable {
     var survey: Task<Void, Never>?
 
     /// The addresses of the gateways that have reported recently.
-    package var gateways: [String] { seen.filter { $0.value > .now - Self.memory }.keys.sorted() }
+    package var gateways: [String] { recent.keys.sorted() }
+    /// Those of ``gateways`` that have refused a change of their keys or certificates.
+    package var gatewaysWithFailedReload: [String] {
+        recent.filter(\.value.hasFailedReload).keys.sorted()
+    }
+
+    private var recent: [String: (time: ContinuousClock.Instant, hasFailedReload: Bool)] {
+        seen.filter { $0.value.time > .now - Self.memory }
+    }
 
     /// Notes a gateway, and returns the term and the buckets that have a finding.
-    mutating func note(gateway address: String, _ catalog: Catalog) -> LeaderReply {
-        seen = seen.filter { $0.value > .now - Self.memory }
+    mutating func note(gateway report: LeaderRequest, _ catalog: Catalog) -> LeaderReply {
+        let address = report.gateway
+        seen = recent
         if (1...Self.addressLimit).contains(address.utf8.count),
             seen[address] != nil || seen.count < Self.gatewayLimit
         {
-            seen[address] = .now
+            seen[address] = (.now, report.hasFailedReload)
         }
         var reply = LeaderReply()
         reply.key = term

@@ -72,7 +72,7 @@ struct BucketRequests {
         let reply = core.shared.withLock { shared -> LeaderReply? in
             guard let names else {
                 let catalog = shared.topology.catalog
-                return shared.leader?.buckets.note(gateway: request.gateway, catalog)
+                return shared.leader?.buckets.note(gateway: request, catalog)
             }
             shared.leader?.buckets.note(request.finding, names: names)
             return LeaderReply()

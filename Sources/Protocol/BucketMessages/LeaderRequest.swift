@@ -34,6 +34,8 @@ package struct LeaderRequest: Sendable {
     package var bytes: UInt64 = 0
     package var finding: SweepFinding?
     package var gateway = ""
+    /// Whether the `gateway` runs on earlier keys or certificates, because its files are invalid.
+    package var hasFailedReload = false
 
     package init(_ action: Action, _ bucket: BucketName? = nil, volume: VolumeID = 0) {
         self.action = action
@@ -50,6 +52,7 @@ package struct LeaderRequest: Sendable {
         bytes = UInt64(UInt32(parameters("bytes")) ?? 0)
         finding = SweepFinding(rawValue: parameters("finding"))
         gateway = parameters("gateway")
+        hasFailedReload = parameters("failedReload") == "true"
     }
 
     /// The path and query of the request.
@@ -57,6 +60,7 @@ package struct LeaderRequest: Sendable {
         "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
             + "&volume=\(volume)&count=\(count)&bytes=\(bytes)"
             + (finding.map { "&finding=\($0.rawValue)" } ?? "")
+            + (hasFailedReload ? "&failedReload=true" : "")
             + (gateway.isEmpty
                 ? "" : "&gateway=" + PercentEncoding.encode(gateway.utf8) { $0.isAlphanumeric })
     }

@@ -87,7 +87,14 @@ struct HealthIssues {
             view.leader?.view.topology.sortedServers.filter(\.condition.security.hasFailedReload)
             ?? []
         let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
-        return all.isEmpty ? [] : [.failedReload(on: all)]
+        let gateways = HealthIssue(
+            .attention, "An S3 gateway has refused its changed key file or certificate",
+            reasons: (view.leader?.view.buckets.gatewaysWithFailedReload ?? []).limited,
+            remedy:
+                "The previous keys still work, even those that you have removed, and its next start will "
+                + "fail. Its log says what is wrong. Correct the file, which it then reads by itself."
+        )
+        return [.failedReload(on: all), gateways].filter { !$0.reasons.isEmpty }
     }
 
     private func expiringCertificates(_ view: ClusterView) -> [HealthIssue] {

@@ -58,41 +58,21 @@ struct GatewayPart: Sendable {
             await cache.awaitCleanups(in: link.on(loop))
             link.close()
         }
+        let watch = SettingsWatch(settings, logger)
+        context.metrics.watchReloads { watch.hasFailedReload }
         let upkeep = Upkeep(
             link.on(loop), cache, address: address, interval: .seconds(flags.sweepInterval.seconds),
-            logger: logger)
+            logger: logger, hasFailedReload: { watch.hasFailedReload })
         tasks = [
             loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
             loop.spawn { await upkeep.report() },
-            Self.watch([flags.config], from: [keys], settings, logger) {
+            watch.follow([flags.config], from: [keys]) {
                 gateway.replaceKeys(with: try settings.keys(in: $0[0]))
             },
-            Self.watch([flags.certificate, flags.key], from: pair, settings, logger) {
+            watch.follow([flags.certificate, flags.key], from: pair) {
                 tls.apply(try settings.tlsPolicy(certificate: $0[0], key: $0[1]))
             },
         ]
-    }
-
-    /// Applies the texts of some files whenever they change; invalid ones leave the last in effect.
-    private static func watch(
-        _ paths: [String?], from first: [String?], _ settings: GatewaySettings, _ logger: Logger,
-        apply: @escaping @Sendable ([String?]) throws -> Void
-    ) -> Task<Void, Never> {
-        Task {
-            let logger = logger.countingRepeats()
-            var applied = first
-            while (try? await Task.sleep(for: SecurityMonitor.pollInterval)) != nil {
-                do {
-                    let texts = try paths.map(settings.read)
-                    guard texts != applied else { continue }
-                    try apply(texts)
-                    applied = texts
-                    logger.info("the S3 gateway has reloaded \(paths[0] ?? "")")
-                } catch {
-                    logger.error("the S3 gateway keeps its previous settings: \(error)")
-                }
-            }
-        }
     }
 
     func stop() async {

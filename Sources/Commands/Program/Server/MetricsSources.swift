@@ -16,6 +16,7 @@ final class MetricsSources: Sendable {
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
+    private let hasFailedReload = Callback<Void, Bool>()
     private let startSeconds = clock(CLOCK_REALTIME)
     private let access: AccessControl
     private let accessLog: AccessLog?
@@ -35,6 +36,11 @@ final class MetricsSources: Sendable {
         }
     }
 
+    /// Counts a failure to reload a component's own files like one of the security settings.
+    func watchReloads(_ hasFailed: @escaping @Sendable () -> Bool) {
+        hasFailedReload.set(hasFailed)
+    }
+
     /// Renders the process metrics and those of all components, or of the component named `only`.
     func text(of only: String? = nil) async -> String {
         var text = MetricsText()
@@ -43,7 +49,7 @@ final class MetricsSources: Sendable {
         text.gauge(
             "weed_security_reload_failed", "1 if the last reload of the security settings failed."
         ) {
-            $0.add(access.hasFailedReload ? 1 : 0)
+            $0.add(access.hasFailedReload || hasFailedReload() == true ? 1 : 0)
         }
         text.counter("weed_access_log_dropped_lines_total", "Lines that the access log has lost.") {
             $0.add(accessLog?.droppedLines ?? 0)
