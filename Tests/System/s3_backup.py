@@ -4,6 +4,7 @@
     steady     backups under overwrites and vacuums are restored whole, into empty clusters
     objects    objects come back by name or prefix, also into a bucket that was created again
     lost       the only replica of the names, and then of the data, is lost and restored by the printed commands
+    overwritten  objects whose only present version is lost return to the saved one, which no backup prunes meanwhile
     halved     neither a backup nor status takes half of a bucket for a whole one
     exported   a bucket becomes a tree of its names: from a cluster, from data directories and from a backup
     secure     a backup, a restore and an export with TLS and tokens
@@ -134,7 +135,7 @@ def objects(lab, random):
             s3.expect(204, "DELETE", f"pics/{name}")
         s3.expect(204, "DELETE", "pics")
     delete_bucket(), s3.put("pics"), s3.put("pics/new", b"kept")
-    follow(lab, advice(lab.run("restore -dir=backup", code=1, says="not the one that was saved"), "-prefix"))
+    follow(lab, advice(lab.run("restore -dir=backup", code=1, says="not the one that was saved"), "-prefix"), says="lacks the saved cors")
     check(content(s3) == saved | {"new": b"kept"} and len(lab.volumes("s3names_")) == 1, "the new bucket has not got the objects")
     delete_bucket(), lab.run(restore, "-object=b", says="created")
     check(content(s3) == {"b": b"three"} and b"example.org" in s3.get("pics", query={"cors": ""}), "the bucket was not created with its settings")
@@ -174,6 +175,38 @@ def lost(lab, _):
     check(s3.send("GET", "pics/late").status >= 500, "a name without data gives no error")
     follow(lab, advice(text, "-repair")), lab.healthy()
     check(content(s3) == {name: name.encode() for name in "abc"}, "the objects have not got their data back")
+
+
+def overwritten(lab, _):
+    s3 = lab.begin()
+    s3.put("pics/a", b"saved"), s3.put("pics/b", b"saved"), lab.run("backup -dir=backup -generations=1")
+    s3.put("pics/a", b"lost"), s3.put("pics/b", b"lost"), s3.put("pics/c", b"never saved")
+    lab.stop(server := lab.servers[0])
+    for path in server.directory.glob("s3_*"):
+        path.unlink()
+    lab.join(server)
+    lab.wait("the loss", lambda: lab.run("status", code=1, says="-replaceLost"))
+    (data,) = lab.volumes("s3_")
+    lab.run("volume forget", data)
+    offer = lab.run("restore -dir=backup", data, code=1, says="returns 2 lost objects")
+    check(s3.send("GET", "pics/a").status >= 500, "an earlier version has come back unasked")
+    for _ in range(2):
+        lab.run("backup -dir=backup", code=1, says="have no data in the cluster")
+    s3.put("pics/b", b"newer")
+    text = follow(lab, advice(offer, "-generation=1 -damaged"), code=1, says='"a" has returned')
+    follow(lab, advice(text, "-repair")), lab.healthy()
+    check(content(s3) == {"a": b"saved", "b": b"newer"}, f"the bucket has {content(s3)}")
+    lab.run("backup -dir=backup")
+
+    # The command that status prints needs no second step.
+    s3.put("pics/a", b"lost again")
+    lab.stop(server)
+    for path in server.directory.glob("s3_*"):
+        path.unlink()
+    lab.join(server)
+    text = lab.wait("the loss", lambda: lab.run("status", code=1, says="-replaceLost"))
+    follow(lab, advice(text, "-replaceLost").replace("<backup>", "backup")), lab.healthy()
+    check(content(s3) == {"a": b"saved", "b": b"newer"}, f"the bucket has {content(s3)}")
 
 
 def halved(lab, _):
@@ -271,4 +304,4 @@ def clients(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-backup", __doc__, [steady, objects, lost, halved, exported, secure, clients], GatewayCluster)
+    run_scenarios("s3-backup", __doc__, [steady, objects, lost, overwritten, halved, exported, secure, clients], GatewayCluster)

@@ -69,7 +69,20 @@ struct BucketRounds {
             pending = again.sorted().filter(isIntact)
             _ = try await retries.next()
         }
+        for bucket in results.keys.sorted() where isIntact(bucket) && !names(of: bucket).isEmpty {
+            if await options.lacksData(bucket) { reportMissingData(in: bucket) }
+        }
         return results.values.joined().map { ($0, $1) }.sorted { $0.name.id < $1.name.id }
+    }
+
+    /// Fails a bucket's names, so that no run prunes the earlier versions of objects that are lost.
+    private mutating func reportMissingData(in bucket: BucketName) {
+        let commands = SuggestedCommands(directory: directory.path, master: source.name)
+        let failure = ClientFailure(
+            "it is saved, but some objects of bucket \(bucket) have no data in the cluster, so the last "
+                + "complete generation is kept: \(commands.weed("status")) says how to restore them or give them up"
+        )
+        for name in names(of: bucket) { _ = keep(.failure(failure), of: name) }
     }
 
     private func isIntact(_ bucket: BucketName) -> Bool {

@@ -14,6 +14,8 @@ final class ObjectRestorer: Sendable {
         var problems: [String] = []
         var restored = 0
         var lost = 0
+        /// The keys of the lost names that can be read.
+        var lostKeys = Set<NeedleKey>()
     }
 
     /// The backup's chunks, which are read in turn, because a volume is opened only once.
@@ -60,8 +62,9 @@ final class ObjectRestorer: Sendable {
         found.notes.append("\(found.restored) \(options.isDryRun ? "would be " : "")restored")
         if found.lost > 0 {
             found.problems.append(
-                "neither the cluster nor this generation has the data of \(Quantity.count(found.lost, "object")): "
-                    + "bring back missing servers if you can; then "
+                "neither the cluster nor this generation has the present data of "
+                    + "\(Quantity.count(found.lost, "object")): "
+                    + "bring back missing servers, or try an earlier -generation with -damaged; only then "
                     + "\(run.commands.weed("bucket check -repair \(bucket)")) "
                     + "deletes the names that still have no data")
         }
@@ -70,15 +73,19 @@ final class ObjectRestorer: Sendable {
         return found.problems.isEmpty ? .success(text) : .failure(ClientFailure(text))
     }
 
-    private func repair(_ bucket: Bucket) -> BucketRepair {
+    private var savedChunks: SavedChunks {
         // A detached task keeps the reading of a whole volume off the event loop.
-        let saved: SavedChunks = { [chunks] id in
-            await Task.detached { await chunks.read(id) }.value
-        }
-        return BucketRepair(bucket, isDryRun: options.isDryRun, saved: saved) {
+        { [chunks] id in await Task.detached { await chunks.read(id) }.value }
+    }
+
+    private func repair(_ bucket: Bucket) -> BucketRepair {
+        BucketRepair(bucket, isDryRun: options.isDryRun, saved: savedChunks) {
             [self] name, outcome in
             guard outcome == .lost else { return findings.withLock { $0.restored += 1 } }
-            findings.withLock { $0.lost += 1 }
+            findings.withLock { findings in
+                findings.lost += 1
+                if let name { findings.lostKeys.insert(RecordKey.object(name)) }
+            }
             console.notice("bucket \(self.bucket): \(ObjectSelection.quoted(name)) is lost")
         }
     }
@@ -110,6 +117,68 @@ final class ObjectRestorer: Sendable {
             }
             if dropped > 0 { note("\(Quantity.count(dropped, "unfinished upload")) dropped") }
         }
+        try await returnToSavedVersions()
+    }
+
+    /// Gives the lost names their saved versions if the options allow that, and otherwise offers it.
+    ///
+    /// An object that was overwritten after the backup is lost although the backup has a version of it.
+    private func returnToSavedVersions() async throws {
+        let lost = findings.withLock { $0.lostKeys }
+        guard !lost.isEmpty, let backup = try? run.savedNames(of: bucket, { _, _ in }) else {
+            return
+        }
+        let names = SavedNames(try run.reader.open(backup).image)
+        let replaces = options.replacesLost || options.replacesDamaged || options.overwrites
+        let found = Mutex(0)
+        let keys = try names.objects { lost.contains(RecordKey.object($0.name)) }.keys
+        for batch in keys.batches(of: Self.window) {
+            let records = try batch.map(names.record)
+            try await run.buckets.perform(in: bucket) { [self] bucket in
+                let repair = BucketRepair(
+                    bucket, isDryRun: options.isDryRun || !replaces, saved: savedChunks
+                ) { [self] name, outcome in
+                    guard outcome == .restored else { return }
+                    found.withLock { $0 += 1 }
+                    guard replaces else { return }
+                    console.notice(
+                        "bucket \(self.bucket): \(ObjectSelection.quoted(name)) "
+                            + "\(options.isDryRun ? "would return" : "has returned") to its saved version"
+                    )
+                }
+                try await repair.restore(withLostVersions(records, in: bucket))
+            }
+        }
+        let count = found.withLock { $0 }
+        guard count > 0 else { return }
+        guard replaces else {
+            return fail(
+                run.commands.restore("-bucket=\(bucket)", from: run.reader.number, ["-damaged"])
+                    + " returns \(Quantity.count(count, "lost object")) to the saved version")
+        }
+        let hasLosses = findings.withLock { findings in
+            findings.restored += count
+            findings.lost -= count
+            return findings.lost > 0
+        }
+        guard !hasLosses, !options.isDryRun else { return }
+        try await run.buckets.perform(in: bucket) {
+            await SweepRecord.noteCheck(of: $0, hasLosses: false)
+        }
+    }
+
+    /// Pairs saved records with the present ones that still lack data, since clients may have replaced some.
+    private func withLostVersions(_ records: [NameRecord], in bucket: Bucket) async throws
+        -> [(record: NameRecord, current: NameRecord?)]
+    {
+        let present = try await Self.look(for: records, in: bucket)
+        let lost = Mutex(Set<[UInt8]?>())
+        let check = BucketRepair(bucket, isDryRun: true, saved: savedChunks) { name, outcome in
+            if outcome == .lost { lost.withLock { _ = $0.insert(name) } }
+        }
+        try await check.check(Array(present.values))
+        let names = lost.withLock { $0 }
+        return records.filter { names.contains($0.name) }.map { ($0, present[$0.name]) }
     }
 
     /// Compares all saved objects, as a restore of volumes does with files.
@@ -171,6 +240,7 @@ final class ObjectRestorer: Sendable {
             findings.withLock { $0.restored += keys.count }
             return (0, 0)
         }
+        if objects.prefix.isEmpty, !objects.isExact { try await noteMissingSettings(of: names) }
         // Damage to the backup may have destroyed a later version.
         let overwrites = options.overwrites && volume.problem == nil
         let meter = console.meter(
@@ -205,6 +275,19 @@ final class ObjectRestorer: Sendable {
             fail("none was overwritten, because the backup's names are damaged")
         }
         return left
+    }
+
+    /// Names the saved settings that the bucket lacks, since its owner may or may not want them.
+    private func noteMissingSettings(of names: SavedNames) async throws {
+        guard let saved = try? names.settings().map(\.name), !saved.isEmpty else { return }
+        let present = try await run.buckets.perform(in: bucket) {
+            try await BucketConfiguration(of: $0)
+        }
+        let missing = saved.filter { present[$0] == nil }
+        guard !missing.isEmpty else { return }
+        note(
+            "it lacks the saved \(missing.sorted().joined(separator: " and ")), which a restore "
+                + "sets only in a bucket that it creates")
     }
 
     /// Creates the bucket if the cluster lacks it, and returns `false` if a dry run has not.

@@ -21,6 +21,8 @@ package struct BackupOptions: Sendable {
     package var ttl: TimeToLive?
     /// How long unreachable volumes are tried again, once the others are saved; `nil` for one try.
     package var patience: Duration?
+    /// Returns whether the cluster knows of objects without data in a bucket.
+    package var lacksData: @Sendable (BucketName) async -> Bool = { _ in false }
     /// The pause before each such round, which is enough for an ordinary election.
     var roundPause = Duration.seconds(2)
     /// The pause before a volume is tried again.

@@ -81,10 +81,7 @@ package struct RestoreRun {
 
     /// Restores some objects of a bucket, which is created if the cluster lacks it.
     package func restore(_ objects: ObjectSelection, report: VolumeReport) async throws {
-        let scope = VolumeScope(collection: objects.bucket.namesCollection)
-        let expected = try ExpectedVolumes(
-            generation: reader.number, scope: scope, in: reader.directory)
-        guard let names = try reader.backups(of: expected, report).last else { return }
+        guard let names = try savedNames(of: objects.bucket, report) else { return }
         // A new cluster must not give the objects the ids of volumes that are restored later.
         try await reserveIDs()
         let restorer = ObjectRestorer(of: objects.bucket, for: self)
@@ -94,6 +91,14 @@ package struct RestoreRun {
                 try await restorer.restore(
                     objects, from: reader.open(names), addsMissing: options.addsMissing)
             })
+    }
+
+    /// Returns the generation's backup of a bucket's names, even if the run does not select it.
+    func savedNames(of bucket: BucketName, _ report: VolumeReport) throws -> VolumeBackup? {
+        let scope = VolumeScope(collection: bucket.namesCollection)
+        let expected = try ExpectedVolumes(
+            generation: reader.number, scope: scope, in: reader.directory)
+        return try reader.backups(of: expected, report).last
     }
 
     /// Restores individual files by id, including the chunks of chunked files.

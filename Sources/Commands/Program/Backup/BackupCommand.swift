@@ -139,11 +139,14 @@ struct BackupCommand: Previewable {
         let reporter = BackupReporter(masters, directory: self.directory, scope: options.scope)
         running.withLock { $0 = reporter }
         let outcomes = Outcomes(output)
+        let lacksData = BucketSession.lossFinder(masters)
         func backUp() throws -> Generation {
             try AdminSession.with(masters, patience: options.patience) {
                 cluster async throws(CommandFailure) in
                 try await CommandFailure.catching {
-                    try await BackupRun.perform(
+                    var options = options
+                    options.lacksData = lacksData
+                    return try await BackupRun.perform(
                         from: RemoteSource(cluster, console: .terminal), to: directory, options,
                         report: outcomes.report)
                 }

@@ -1,10 +1,12 @@
 import Access
 import Backup
+import BucketMessages
 import Buckets
 import ClusterClient
 import CommandSupport
 import Flags
 import Gateway
+import Locks
 import Model
 import Security
 import Sockets
@@ -51,6 +53,23 @@ struct BucketSession: BucketAccess {
         in name: BucketName, _ body: @escaping @Sendable (Bucket) async throws -> Value
     ) async throws -> Value {
         try await perform { try await body(Bucket(name, link, cache)) }
+    }
+
+    /// Returns a function that tells whether a check or sweep has left objects of a bucket without data.
+    ///
+    /// It connects only when it is called, and returns `false` without the access of a gateway.
+    static func lossFinder(_ masters: MasterList) -> @Sendable (BucketName) async -> Bool {
+        let opened = Mutex<BucketSession?>(nil)
+        return { name in
+            let session = opened.withLock { session in
+                session = session ?? (try? BucketSession(masters))
+                return session
+            }
+            let isMissing = try? await session?.perform(in: name) {
+                try await SweepRecord(of: $0).finding(every: .zero) == .dataMissing
+            }
+            return isMissing == true
+        }
     }
 
     func run<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value
