@@ -293,7 +293,7 @@ def move_from(lab, peer, random):
     old, new = S3(peer.port), S3(lab.gateway().port)
     described = {"content-type": "image/x-test", "cache-control": "max-age=60", "content-disposition": "inline", "x-amz-meta-camera": "Model 7"}
     parts = random.randbytes(5 * MIB), b"end"
-    wanted = {name: (random.randbytes(size), described) for name, size in {"empty": 0, "a/b c+%20é": 10, "changed": 10, "deleted": 10}.items()}
+    wanted = {name: (random.randbytes(size), described) for name, size in {"empty": 0, "a/b c+%20é": 10, "a/b c+%20e\u0301": 10, "changed": 10, "deleted": 10}.items()}
     wanted["packed"] = gzip.compress(b"text" * 99), {"content-type": "text/plain", "content-encoding": "gzip"}
     for name, (data, headers) in wanted.items():
         lab.wait("a put", lambda name=name, data=data, headers=headers: old.put(f"photos/{name}", data, headers=headers))
