@@ -152,6 +152,10 @@ def objects(lab, random):
         for words in "5 restored", "0 restored":
             other.run(restore.replace("backup", f"{lab.base}/backup"), says=words), other.healthy()
         check(content(copy) == saved, "a cluster that has used the ids has not got the objects")
+    # The names take no slot.
+    with empty_cluster(lab, "tight", servers=0) as other:
+        other.join(other.new_server(f"-max={len(lab.volumes('s3_'))}"))
+        other.run("restore", f"-dir={lab.base}/backup", says="5 objects checked")
 
 
 def lost(lab, _):

@@ -69,6 +69,7 @@ struct RoomForecaster: Sendable {
             for member in ReplicaSet(volume.id, in: map)?.members ?? [] {
                 // The cap of 64 TiB keeps an absurd reported size from overflowing the sum.
                 places[member.diskType]?[member.server.key]?.bytes += min(member.localSize, 1 << 46)
+                guard ReplicaNeeds.takesSlot(in: volume.collection) else { continue }
                 places[member.diskType]?[member.server.key]?.slots? += 1
             }
         }
@@ -120,7 +121,7 @@ struct RoomForecaster: Sendable {
         switch form {
         case .plain:
             need.bytes += arriving
-            need.slots += Double(copies)
+            if ReplicaNeeds.takesSlot(in: volume.collection) { need.slots += Double(copies) }
             need.plain[destination.replication, default: 0] += Double(volume.replicaSize)
         case .encoded(let ratio):
             need.bytes += Double(
