@@ -198,9 +198,9 @@ def overwritten(lab, _):
         lab.run("backup -dir=backup", code=1, says="have no data in the cluster")
     s3.put("pics/b", b"newer")
     text = follow(lab, advice(offer, "-generation=1 -damaged"), code=1, says='"a" has returned')
-    follow(lab, advice(text, "-repair")), lab.healthy()
+    follow(lab, advice(text, "-repair"))
     check(content(s3) == {"a": b"saved", "b": b"newer"}, f"the bucket has {content(s3)}")
-    lab.run("backup -dir=backup")
+    lab.run("backup -dir=backup"), lab.healthy()
 
     # The command that status prints needs no second step.
     s3.put("pics/a", b"lost again")
