@@ -42,6 +42,8 @@ actor BackupSequence {
     private var deleted: [VolumeID: Set<NeedleKey>] = [:]
     /// Requests until a scheduled backup starts during a restore.
     private var countdown = 0
+    /// The time of all files, because a seed must not depend on when the clock's second changes.
+    private let modified = WallClock.seconds
 
     private var cluster: ModelCluster { world.cluster }
 
@@ -129,7 +131,7 @@ actor BackupSequence {
         let volume = try cluster.volume(id)
         let key = try volume.isLive(1) ? NeedleKey.random(in: 1...5, using: &random) : 1
         var metadata = Volume.Metadata(
-            name: "name\(random.next() % 10)", lastModified: WallClock.seconds)
+            name: "name\(random.next() % 10)", lastModified: modified)
         var value = random.bytes(.random(in: 1...3000, using: &random))
         if oneIn(2), let old = try await volume.entry(at: key, cookie: 7) {
             // Only the name or the pairs change, and the record keeps its size.
