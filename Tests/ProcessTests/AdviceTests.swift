@@ -30,7 +30,8 @@ extension BlackBox {
         @Test(
             "a replaced disk is repaired on request, and its running server is not to be restarted")
         func replacedDisk() throws {
-            let cluster = try AdminCluster(servers: 2)
+            // The leader soon refills a replaced disk by itself, which would leave nothing to request.
+            let cluster = try AdminCluster(servers: 2, master: "-repairAfterSeconds=0")
             let (fid, id) = try cluster.firstFile("001")
             let node = try cluster.server(1)
             cluster.kill(1)
