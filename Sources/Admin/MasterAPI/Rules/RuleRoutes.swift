@@ -93,13 +93,14 @@ struct RuleRoutes {
         throws(Refusal)
     {
         let replication = rule.replication ?? core.configuration.defaultReplication
+        let override = "set the rule anyway with -force (force=true over HTTP)"
         func require(_ diskType: String?, for field: CollectionRule.Field) throws(Refusal) {
             guard rule[field] != old[field],
                 let reason = topology.lackOfServers(for: replication, diskType: diskType)
             else { return }
             let value = rule[field] ?? "none"
             throw Refusal(
-                406, "\(field.rawValue)=\(value): \(reason); add servers, or use force",
+                406, "\(field.rawValue)=\(value): \(reason); add servers, or \(override)",
                 cause: .refused)
         }
         if old.tierAfterSeconds == nil, rule.tierAfterSeconds != nil,
@@ -107,7 +108,7 @@ struct RuleRoutes {
         {
             throw Refusal(
                 406,
-                "tierAfter: no volume server has [tier] in its security.toml; add that, or use force",
+                "tierAfter: no volume server has [tier] in its security.toml; add that, or \(override)",
                 cause: .refused)
         }
         let usual = rule.diskType ?? topology.usualDiskType
