@@ -118,8 +118,9 @@ package struct BackupRun {
         var identity = SameClusterCheck(source: source, directory: directory)
         if !options.rebinds, let reason = try await identity.mismatchReason() {
             throw ClientFailure.state(
-                "\(facts); \(reason): check -master, choose another -dir, or pass -rebind if it "
-                    + "has the same volumes")
+                "\(facts); \(reason): check -master. Another cluster needs a new -dir, even if it "
+                    + "was filled from this one by name or as objects. Pass -rebind only if it has the "
+                    + "same volumes under the same ids, as after a takeover")
         }
         directory.console.notice("\(facts); the backups continue with the latter")
     }
