@@ -114,7 +114,8 @@ package final class KeyRing: Sendable, CustomReflectable {
             throw Invalid(
                 description: "the value of \(place(context.codingPath)) has the wrong type")
         } catch {
-            throw Invalid(description: "it is not valid JSON in UTF-8")
+            throw Invalid(
+                description: "it is not valid JSON in UTF-8; `jq empty <file>` shows where")
         }
     }
 
