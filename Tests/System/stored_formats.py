@@ -7,6 +7,8 @@ Each cluster in Tests/Fixtures/clusters is upgraded, and restored from its backu
     lost_master   only the volume servers' directories are left
     backup_only   only the backup is left
 
+Tests/Fixtures/release-0.6 has buckets, which are read from the upgraded cluster and from a restored one.
+
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
@@ -23,8 +25,8 @@ sys.path.insert(0, str(ROOT / "tools/lib"))
 sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 from cells import check  # noqa: E402
 from checked_files import Files  # noqa: E402
-from local_cluster import Cluster  # noqa: E402
 from harness import Scratch, base_parser, find_weed, say  # noqa: E402
+from s3_client import S3, GatewayCluster, completion, sha256  # noqa: E402
 
 
 def start_stored_servers(cluster):
@@ -81,13 +83,48 @@ def upgraded(cluster, _):
     cluster.run("backup -dir=backup")
 
 
+def read_buckets(cluster, expected):
+    port = cluster.gateway().port
+    s3 = S3(port)
+    found = {f"{bucket}/{name}": sha256(s3.get(f"{bucket}/{name}")) for bucket in ("cold", "pics") for name in s3.names(bucket)}
+    check(found == expected["objects"], f"other objects: {found}")
+    headers = s3.expect(200, "HEAD", "pics/public/small", headers={"x-amz-checksum-mode": "ENABLED"}).headers
+    check(all(headers[name] == value for name, value in expected["headers"].items()), f"other headers: {headers}")
+    for name, document in expected["settings"].items():
+        check(s3.get("pics", query={name: ""}).decode() == document, f"the {name} document has changed")
+    check(S3(port, key=None).get("pics/public/small") == b"small", "the policy has no effect")
+    cluster.run("bucket check pics"), cluster.run("bucket check cold")
+    return s3
+
+
+def upgraded_buckets(cluster, expected):
+    # The deletes are old by now, so a periodic vacuum would drop what the undelete needs.
+    cluster.start(0, flags=[f"-mdir={cluster.base}/master", "-vacuumIntervalSeconds=0"])
+    cluster.join(*(cluster.new_server(f"-dir={cluster.base}/volume-{number}") for number in range(3)))
+    cluster.healthy()
+    check_rules(cluster, expected["rules"])
+    s3 = read_buckets(cluster, expected)
+    (upload,) = s3.expect(200, "GET", "pics", query={"uploads": ""}).all("Upload", "UploadId")
+    s3.expect(200, "POST", "pics/open", completion(b"open"), {"uploadId": upload})
+    cluster.run("bucket undelete -within=36500d pics", says="1 restored")
+    check((s3.get("pics/open"), s3.get("pics/deleted")) == (b"open", b"deleted"), "the open upload or the deleted object has changed")
+    cluster.run("volume verify -all")
+    cluster.run("backup -dir=backup")
+
+
+def restored_buckets(cluster, expected):
+    restored(cluster, expected)
+    read_buckets(cluster, expected)
+
+
 def main():
     options = base_parser(__doc__.splitlines()[0]).parse_args()
     weed, base = find_weed(options.weed), Path(Scratch(options, "stored-formats").path).resolve()
     runs = [(f"clusters/{version}.tar.gz", scenario) for version in ("0.2.0", "0.3.0") for scenario in (upgraded, restored)]
     runs += [("release-0.4/store.tar.gz", scenario) for scenario in (whole, lost_master, backup_only)]
+    runs += [("release-0.6/store.tar.gz", scenario) for scenario in (upgraded_buckets, restored_buckets)]
     for number, (archive, scenario) in enumerate(runs):
-        with contextlib.closing(Cluster(weed, base / str(number), timeout=120)) as cluster:
+        with contextlib.closing(GatewayCluster(weed, base / str(number), timeout=120)) as cluster:
             subprocess.run(["tar", "-xzf", ROOT / "Tests/Fixtures" / archive, "-C", cluster.base], check=True)
             expected, files = json.loads((cluster.base / "expected.json").read_text()), Files(cluster, random.Random(0))
             for fid, content in expected["files"].items():
