@@ -77,7 +77,7 @@ extension VolumeStore {
     /// Returns the volume with this id, creating it in `collection` if necessary.
     ///
     /// Blocks on the disk. If another thread is opening or creating the volume, this call waits for
-    /// that thread.
+    /// that thread. It throws for a volume whose data file is missing.
     public func openOrCreate(
         _ id: VolumeID, collection: String = ""
     ) throws(NeedleError) -> Volume {
@@ -90,6 +90,7 @@ extension VolumeStore {
                 throw .invalid("volume \(id) is unavailable: \(reason)")
             case .absent:
                 do throws(NeedleError) {
+                    try requireNoRemains(of: VolumeName(collection: collection, id: id))
                     return try create(
                         id, collection: collection, replication: .single, ttl: .none, diskType: "")
                 } catch {
@@ -97,6 +98,20 @@ extension VolumeStore {
                     if case .absent = lookup(id) { throw error }
                 }
             }
+        }
+    }
+
+    /// Throws if the volume has lost only its data file, since an empty one would hide the loss.
+    private func requireNoRemains(of name: VolumeName) throws(NeedleError) {
+        for number in configuration.directories.indices {
+            let paths = configuration.paths(number, name)
+            // A delete removes the settings file durably, while its index may return after a power cut.
+            guard configuration.disk.exists(paths.info), !configuration.disk.exists(paths.data),
+                !paths.indexGenerations().isEmpty
+            else { continue }
+            throw .invalid(
+                "\(paths.data) is missing, although the volume's other files exist: restore it and "
+                    + "open the store again, or remove \(paths.info) to start the volume empty")
         }
     }
 }

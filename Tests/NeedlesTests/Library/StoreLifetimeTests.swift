@@ -103,6 +103,25 @@ import Testing
         _ = await vacuum.result
     }
 
+    @Test func `a volume whose data file is missing does not start empty`() async throws {
+        func value() async throws -> [UInt8]? {
+            try await VolumeStore.withStore(directory: scratch.path) {
+                try await $0.openVolume(1).value(at: 1)
+            }
+        }
+        try await VolumeStore.withStore(directory: scratch.path) {
+            try await $0.openVolume(1).put([7], at: 1)
+        }
+        let data = scratch.path + "/1.dat"
+        try PosixDisk().rename(data, to: scratch.path + "/away")
+        let error = await #expect(throws: NeedleError.self) { try await value() }
+        #expect(error?.description.hasPrefix("\(data) is missing") == true)
+        try PosixDisk().rename(scratch.path + "/away", to: data)
+        #expect(try await value() == [7])
+        for path in [data, scratch.path + "/1.vif"] { try PosixDisk().remove(path) }
+        #expect(try await value() == nil)
+    }
+
     @Test func `withStore frees the directory after an error`() async throws {
         await #expect(throws: NeedleError.conditionFailed(1, 1)) {
             try await VolumeStore.withStore(directory: scratch.path) { store in
