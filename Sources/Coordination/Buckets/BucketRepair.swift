@@ -65,12 +65,29 @@ package struct BucketRepair: Sendable {
         }
         guard isReadable else { return nil }
         var count = 0
+        var claims = KeyClaims()
         try await bucket.records.scan(RecordKey.objects) { page in
             count += page.count
+            for entry in page { claims.add(entry.record) }
             try await check(page.map(\.record), removesLost: removesLost)
             return true
         }
+        guard claims.hasContestedKeys else { return count }
+        try await bucket.records.scan(RecordKey.objects) { page in
+            try await read(page.map(\.record).filter(claims.isContested), removesLost: removesLost)
+            return true
+        }
         return count
+    }
+
+    /// Checks objects by reading them, except those whose missing files the index has already shown.
+    private func read(_ records: [NameRecord], removesLost: Bool) async throws {
+        guard !records.isEmpty else { return }
+        let reported = Set(try await lackingData(records).map(\.name))
+        for record in records where !reported.contains(record.name) {
+            if try await canRead(record, from: nil) { continue }
+            try await restore([(record, record)], removesLost: removesLost)
+        }
     }
 
     /// Like ``check(removesLost:)``, for some of the bucket's present records.

@@ -1,4 +1,5 @@
 import BucketMessages
+import Locks
 import Model
 
 /// Deletes the files and records that failed requests have left in a bucket.
@@ -56,10 +57,25 @@ package struct Sweep: Sendable {
             count = try await deleteFiles(isForced: isForced)
         }
         let finished = bucket.environment.newRecord(.finishedSweep)
-        // The time only schedules the next sweep, and a full disk refuses it.
-        _ = try? await bucket.records.swap(
-            RecordKey.sweep, from: bucket.records.read(RecordKey.sweep), to: finished)
+        // The time only schedules the next sweep, so neither a failed read nor a full disk fails this one.
+        let last: NameRecord?
+        do { last = try await bucket.records.read(RecordKey.sweep) } catch { return count }
+        if SweepRecord.finding(in: last) == .dataMissing { try await requireCheck() }
+        _ = try? await bucket.records.swap(RecordKey.sweep, from: last, to: finished)
         return count
+    }
+
+    /// Throws unless a check passes, which also sees the losses that a census does not.
+    private func requireCheck() async throws {
+        let isWhole = Mutex(true)
+        let repair = BucketRepair(bucket, isDryRun: true) { _, _ in isWhole.withLock { $0 = false }
+        }
+        _ = try await repair.check(removesLost: false)
+        guard isWhole.withLock({ $0 }) else {
+            throw BucketError(
+                .failed, "objects still lack their data: see `weed bucket check \(bucket.name)`",
+                finding: .dataMissing)
+        }
     }
 
     /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.

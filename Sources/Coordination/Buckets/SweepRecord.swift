@@ -33,8 +33,13 @@ package struct SweepRecord: Sendable {
     package func finding(every interval: Duration) -> SweepFinding? {
         let limit = interval * 2 + bucket.cache.settings.sweepWait * 4
         let isOverdue = interval > .zero && age(of: finished) > limit
-        return self[Self.findingHeader].flatMap(SweepFinding.init)
-            ?? (isOverdue ? .sweepOverdue : nil)
+        return Self.finding(in: stored) ?? (isOverdue ? .sweepOverdue : nil)
+    }
+
+    static func finding(in record: NameRecord?) -> SweepFinding? {
+        record?.headers.first { $0.name == findingHeader }.flatMap {
+            SweepFinding(rawValue: $0.value)
+        }
     }
 
     /// Returns whether the bucket is due, and if so tells the other gateways that this one sweeps it.
