@@ -6,6 +6,10 @@
     takeover   a forced takeover and the way back, by the printed commands alone
     rivals     both sites have created a bucket of one name
     refill     the primary loses its only disk, and takes its bucket from the standby
+    snapshot   a primary is put back whole, and assigns the keys of the standby's objects again
+    displaced  the standby takes over from such a primary
+    seeded     a standby that starts from a backup disputes nothing
+    revived    a deleted bucket returns only on request, and its objects by the printed commands
     clients    restic and rclone write through two gateways, during a switchover and back; needs both
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
@@ -18,6 +22,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -33,6 +38,7 @@ from s3_client import AWS_VARIABLES, S3, GatewayCluster
 from skips import skip
 
 PART = 5 << 20
+POLICY = b'{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::pics/%s/*"}]}'
 
 
 class GatewaySite(Site, GatewayCluster):
@@ -62,7 +68,8 @@ class GatewaySites(Sites):
 
     def come_back(self, **expected):
         """Runs the command that the old primary's status names."""
-        status = self.wait("the fence", lambda: self.a.run("status", code=1, says="-keepUploads"))
+        self.wait("the fence", lambda: self.a.state()["role"] == "fenced")
+        status = self.wait("the advice", lambda: self.a.run("status", code=1, says="-keepUploads"))
         output = self.offline(*self.printed(status, "mirror resolve"), **expected)
         self.await_sync(self.a)
         return output
@@ -160,6 +167,7 @@ def takeover(lab, random):
     old.put("pics/both", loser := random.randbytes(3 << 20))
     old.expect(204, "DELETE", "pics/deleted")
     old.upload("pics/unfinished", b"part")
+    old.expect(204, "PUT", "pics", POLICY % b"old", {"policy": ""})
     old.put("fresh")
     fresh = store(old, "fresh", {"only": b"only"})
     for node in a.masters + a.servers:
@@ -168,10 +176,12 @@ def takeover(lab, random):
     output = b.run("mirror promote -force -yes", says='"dataless" is lost')
     check('"overwritten" is restored' in output, f"the takeover says {output}")
     lab.offline(*lab.printed(output, "bucket check"), code=1, says="dataless")
+    b.run("status", code=1, says="The old primary may have the data")
     new.expect("InternalError", "GET", "docs/dataless")
     check(new.get("pics/overwritten") == b"overwritten", "the earlier version is not served")
     new.expect("NoSuchUpload", "DELETE", "pics/parts", query=query)
     objects |= store(new, "pics", {"both": b"the new primary wins"})
+    new.expect(204, "PUT", "pics", POLICY % b"new", {"policy": ""})
     own_query, own_completion = new.upload("pics/own", b"own")
     b.run("bucket sweep -force -wait=1s pics", code=1, says="resolve")
 
@@ -179,6 +189,7 @@ def takeover(lab, random):
         node.start()
     lab.start_process()
     output = lab.come_back(says="1 object saved in conflicts/")
+    check("bucket pics keeps the primary's policy" in output, f"the lost setting is not named: {output}")
     check((lab.base / "resolved/conflicts/pics/both").read_bytes() == loser, "the losing object is not saved")
     listed = [json.loads(line) for path in lab.base.glob("resolved/deleted-objects-*") for line in path.read_text().splitlines()]
     check(listed == [{"bucket": "pics", "key": "deleted"}] and "weed delete" not in output, f"the listed deletes are {listed}: {output}")
@@ -223,6 +234,87 @@ def refill(lab, random):
     for s3 in primary, reader:
         holds(s3, "pics", objects)
         check(not open_uploads(s3, "pics"), "an upload is carried over")
+
+
+def reuse_keys(lab, random):
+    """Returns both clients, the objects that only the standby has, and those of the primary, whose chunks have the same keys and sizes."""
+    primary, reader = lab.begin()
+    kept = store(primary, "pics", {"kept": b"kept", "overwritten": b"first"})
+    nodes = lab.a.masters + lab.a.servers
+
+    def restart(work):
+        for node in nodes:
+            node.terminate()
+        for node in nodes:
+            work(node.directory, node.directory.with_suffix(".snapshot"))
+            node.start()
+        lab.a.await_servers()
+    lab.await_sync(lab.b)
+    restart(lambda directory, snapshot: subprocess.run(["cp", "-a", directory, snapshot], check=True))
+    # The sites tell two versions apart only if they are more than 5 s apart.
+    time.sleep(8)
+    lost = store(primary, "pics", {name: random.randbytes(1000) for name in ["lost", "overwritten", "last"]})
+    lab.await_sync(lab.b)
+    restart(lambda directory, snapshot: (shutil.rmtree(directory), snapshot.rename(directory)))
+    kept |= store(primary, "pics", {f"later{number}": random.randbytes(1000) for number in range(3)})
+    lab.wait("the later names", lambda: "later2" in reader.names("pics") and len(lab.b.state()["disputedVolumes"]) == 2)
+    return primary, reader, lost, kept
+
+
+def snapshot(lab, random):
+    primary, reader, lost, kept = reuse_keys(lab, random)
+    # The operator may well resolve the data first, which replaces the standby's chunks.
+    lab.mirror("resolve", lab.b, "-keepUploads", "-dir=resolved", *lab.b.volumes("s3_"), says="3 objects saved")
+    lab.mirror("resolve", lab.b, "-keepUploads", "-dir=resolved")
+    saved = {path.name: path.read_bytes() for path in lab.base.glob("resolved/conflicts/pics/*")}
+    check(saved == lost, f"the saved objects differ: {list(saved)}")
+    lab.await_sync(lab.b)
+    for s3 in primary, reader:
+        holds(s3, "pics", kept)
+
+
+def displaced(lab, random):
+    _, new, objects, later = reuse_keys(lab, random)
+    objects["kept"] = later.pop("kept")
+    del later["overwritten"]
+    lab.process.kill()
+    output = lab.b.run("mirror promote -force -yes", says="lacks the data of 3 objects")
+    check(all(f'"{name}" is lost' in output for name in later), f"the takeover says {output}")
+    lab.start_process()
+    lab.come_back(code=1, says="lacks the data of 3 objects")
+    saved = [path.read_bytes() for path in lab.base.glob("resolved/conflicts/*") if path.is_file()]
+    check(all(content in saved for content in later.values()), "the old primary's chunks are not saved")
+    lab.wait("a refused sweep", lambda: lab.b.run("bucket sweep -wait=1s pics", code=1, says="bucket check pics"))
+    lab.b.run("status", code=1, says="objects without data")
+    lab.b.run("bucket check -repair pics", says="3 removed")
+    lab.b.stored_bytes()
+    holds(new, "pics", objects)
+
+
+def seeded(lab, _):
+    objects = store(lab.a.begin(), "pics", {"one": b"one"})
+    lab.b.start(1)
+    lab.a.run("backup", f"-dir={lab.base}/backup"), lab.b.run("restore", f"-dir={lab.base}/backup")
+    lab.follow("-seeded")
+    lab.await_sync(lab.b)
+    holds(S3(lab.b.gateway().port), "pics", objects)
+
+
+def revived(lab, _):
+    primary, reader = lab.begin()
+    objects, volumes = store(primary, "pics", {"one": b"one"}), lab.a.volumes("s3")
+    lab.await_sync(lab.b)
+    primary.expect(204, "DELETE", "pics/one")
+    lab.wait("the delete", lambda: not reader.names("pics"))
+    primary.expect(204, "DELETE", "pics")
+    lab.wait("the deleted volumes", lambda: lab.b.state()["deletedVolumes"] == volumes)
+    lab.mirror("resolve", lab.b, "-keep", "-dir=resolved", says="add its volumes to this command: " + " ".join(map(str, volumes)))
+    primary.expect("NoSuchBucket", "GET", "pics")
+    output = lab.mirror("resolve", lab.b, "-keep", "-dir=resolved", *volumes)
+    lab.await_sync(lab.b)
+    for command in "mirror promote", "bucket undelete":
+        lab.offline(*lab.printed(output, command))
+    holds(reader, "pics", objects)
 
 
 def clients(lab, random):
@@ -288,4 +380,4 @@ def clients(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rivals, refill, clients], GatewaySites)
+    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rivals, refill, snapshot, displaced, seeded, revived, clients], GatewaySites)

@@ -1,3 +1,4 @@
+import BucketMessages
 import Model
 import ReplicaControl
 
@@ -31,6 +32,9 @@ enum Verdict {
             self = old.isDamaged ? .replace : .equal
         } else if primary.hasExpired(old) {
             self = primary.file(key) == nil ? .expired : .replace
+        } else if key == RecordKey.sweep, old.cookie == RecordKey.cookie {
+            // A restore leaves this record of a bucket's checks, which holds nothing of a client.
+            self = .replace
         } else if let trustedAt, let since = primary.currentSince, since < trustedAt {
             self = .replace
         } else if let new = primary[key],

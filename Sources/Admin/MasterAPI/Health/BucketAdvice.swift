@@ -66,6 +66,14 @@ struct BucketAdvice {
                 "All requests fail. Create it again, which keeps its objects: "
                     + advice.command("bucket create \(bucket)")
             )
+        case .dataMissing where catalog.site.awaitsResolution:
+            return (
+                .unreadable, "objects without data",
+                "The old primary may have the data, which its way back brings; its status names the command. "
+                    + "To list the objects: \(check). Only if that site is lost for good, restore a backup, or "
+                    + "give up the listed objects: "
+                    + advice.command("bucket check -repair \(bucket)")
+            )
         case .dataMissing:
             return (
                 .unreadable, "objects without data",

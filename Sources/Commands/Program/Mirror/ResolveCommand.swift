@@ -105,6 +105,9 @@ struct ResolveCommand: Previewable {
         _ summary: Resolver.Summary, _ account: ResolutionAccount, _ primary: RemoteSite
     ) -> [String] {
         let flag = "-master=\(primary.name.shellWord)"
+        func command(_ words: String) -> String {
+            PrintedCommand.weed(words, master: admin.masters.argument)
+        }
         var lines: [String] = []
         if !summary.absent.isEmpty {
             lines.append("volume \(summary.absent.ranges): this site has none of its files")
@@ -112,6 +115,17 @@ struct ResolveCommand: Previewable {
         if !summary.undeleted.isEmpty {
             lines.append(
                 "volume \(summary.undeleted.ranges): back on the primary, which had deleted it")
+        }
+        for bucket in summary.undeletedBuckets.sorted() {
+            lines.append(
+                "bucket \(bucket): the objects that were deleted before it stay deleted. Until a vacuum of "
+                    + "this site, switch over to it with \(command("mirror promote")), and run "
+                    + command("bucket undelete -within=2d \(bucket)"))
+        }
+        for (bucket, ids) in summary.unnamed.sorted(by: { $0.key < $1.key }) {
+            lines.append(
+                "bucket \(bucket) stays deleted; to bring it back, add its volumes to this command: "
+                    + ids.sorted().map { "\($0)" }.joined(separator: " "))
         }
         if !summary.returning.isEmpty {
             lines.append(

@@ -8,7 +8,7 @@ import ReplicaControl
 /// "The site" is the standby or fenced site; see `docs/design/mirror.md`.
 struct BucketResolver {
     let name: BucketName
-    let holdsNames: Bool
+    private(set) var holdsNames: Bool
     /// The site's names volume, unless it has lost or deleted that.
     private let names: CatalogEntry?
     private let site: SiteView
@@ -78,6 +78,10 @@ struct BucketResolver {
         }
         // Uploads, seals and the times of sweeps hold only on the site that has stored them.
         guard !holdsNames else { return givenUp }
+        // Masters from a snapshot assign keys again, and an object on the primary needs its chunk.
+        if let own = file.cookie, let other = theirs.file(key)?.cookie, own != other {
+            return .saved
+        }
         guard canCopy, usual != .copied else { return usual }
         // A chunk never changes, so a copy revives no object, and a sweep deletes a needless one.
         guard let other = theirs[key] else { return .copied }
@@ -91,6 +95,43 @@ struct BucketResolver {
                 guard let row = primary.row(of: extent.first.volume) else { return true }
                 return (row.condition == .deleted) != (row.collection == name.dataCollection)
             }
+    }
+
+    /// Returns the resolver and the two replicas of the bucket's names, unless a site lacks that volume.
+    func forNames() throws(StepError) -> (BucketResolver, own: SiteReplica, primary: SiteReplica)? {
+        guard let names, let row = primary.row(of: names.volume), row.condition != .deleted,
+            row.matches(names)
+        else { return nil }
+        var resolver = self
+        resolver.holdsNames = true
+        return (resolver, try site.replica(of: names.volume), try primary.replica(of: names.volume))
+    }
+
+    /// Returns the names of the objects that are *displaced* on one site: another file has a chunk's key there.
+    func displaced(_ records: [NameRecord], onPrimary: Bool) async throws(StepError) -> Set<[UInt8]>
+    {
+        let view = onPrimary ? primary : site
+        var chunks: [VolumeID: [(key: NeedleKey, cookie: UInt32, name: [UInt8])]] = [:]
+        for record in records {
+            for extent in record.extents {
+                chunks[extent.first.volume, default: []] += extent.keys.map {
+                    ($0, extent.first.cookie, record.name)
+                }
+            }
+        }
+        var found = Set<[UInt8]>()
+        for (id, chunks) in chunks.sorted(by: { $0.key < $1.key }) where has(id, on: view) {
+            guard let replica = try? view.replica(of: id) else { continue }
+            for batch in chunks.batches(of: PeerRead.keyLimit) {
+                let states = try await KeyStates(
+                    batch.map(\.key), on: replica, throttle.environment)
+                for chunk in batch {
+                    guard let cookie = states.file(chunk.key)?.cookie else { continue }
+                    if cookie != chunk.cookie { found.insert(chunk.name) }
+                }
+            }
+        }
+        return found
     }
 
     /// Copies the chunks of objects that are about to be copied, even those that the primary has deleted.
@@ -137,6 +178,7 @@ struct BucketResolver {
         to output: any ResolutionOutput
     ) async throws(StepError) -> Bool {
         let view = isFromPrimary ? primary : site
+        guard try await displaced([record], onPrimary: isFromPrimary).isEmpty else { return false }
         var offset: UInt64 = 0
         if record.size == 0 {
             try output.save(.init(), at: 0, of: object, isFromPrimary: isFromPrimary)

@@ -44,6 +44,10 @@ package struct Resolver {
         package var absent: [VolumeID] = []
         /// The volumes that the primary has deleted, and is given again.
         package var undeleted: [VolumeID] = []
+        /// The buckets among them.
+        package var undeletedBuckets: Set<BucketName> = []
+        /// The volumes of the buckets that the primary has deleted, which return only if they are named.
+        package var unnamed: [BucketName: Set<VolumeID>] = [:]
         /// The volumes that the site has deleted, and whose files the primary still has.
         package var returning: [VolumeID] = []
         /// The buckets whose volumes have differed.
@@ -206,7 +210,9 @@ package struct Resolver {
     private func mayCopyWhole(_ id: VolumeID) -> Bool {
         switch views[1].holding(of: id, ignoringCopies: true) {
         case .missing, .open: options.keeps
-        case .deleted: options.choice == .keep && !isFenced
+        case .deleted(let row):
+            options.choice == .keep && !isFenced
+                && !(options.volumes.isEmpty && BucketName(collection: row.collection) != nil)
         case .unavailable: false
         }
     }
@@ -326,11 +332,17 @@ package struct Resolver {
             isWhole = false
         case .deleted(let other) where options.choice == .keepUploads && other.matches(row):
             return false
+        // The command of the way back must not revive a bucket if it is run a second time.
+        case .deleted(let other)
+        where options.volumes.isEmpty && bucket != nil && other.matches(row):
+            if let bucket { summary.unnamed[bucket.name, default: []].insert(id) }
+            return false
         case .missing where isForeign, .deleted where isForeign: canCopy = false
         case .missing, .deleted:
             guard replicas[0].digest.files > 0 else { return false }
             if case .deleted = theirs, options.keeps, summary.undeleted.last != id {
                 summary.undeleted.append(id)
+                if let bucket { summary.undeletedBuckets.insert(bucket.name) }
             }
             guard options.keeps, !options.isDryRun else { break }
             created.insert(id)

@@ -76,17 +76,21 @@ struct VolumeResolver {
     let options: Resolver.Options
     let output: any ResolutionOutput
     let throttle: Throttle
+    /// Whether to settle only the objects that are displaced on the primary.
+    var takesOnlyDisplaced = false
 
     /// Resolves every key that differs, and throws if files were changing or could not be read.
     func run() async throws(StepError) {
         var total = FileCopier.Outcome()
         // A bucket fails its requests without its descriptor, which is better than a short listing.
         let last = bucket?.holdsNames == true ? [RecordKey.descriptor] : []
+        var hasSavedDisplaced = false
         try await own.forEachDifference(from: primary) { rows throws(StepError) in
-            total.add(try await resolve(rows.map(\.key).filter { !last.contains($0) }))
+            let keys = rows.map(\.key).filter { !last.contains($0) }
+            total.add(try await resolve(keys, &hasSavedDisplaced))
             total.applied = []
         }
-        if total.missed == 0 { total.add(try await resolve(last)) }
+        if total.missed == 0 { total.add(try await resolve(last, &hasSavedDisplaced)) }
         guard total.missed == 0 else { throw StepError(.stale, "its files keep changing") }
         guard total.damaged.isEmpty else {
             throw StepError(
@@ -163,21 +167,38 @@ struct VolumeResolver {
         return bucket?.holdsNames == true || key <= (history.keyAtPromotion ?? .max)
     }
 
+    /// Saves the displaced objects by their names, while the standby still has their chunks.
+    private func saveDisplacedObjects() async throws(StepError) {
+        guard let (names, own, primary) = try bucket?.forNames() else { return }
+        try await VolumeResolver(
+            own: own, primary: primary, canCopy: true, isWhole: false, bucket: names,
+            history: history, isFenced: isFenced, generation: generation, options: options,
+            output: output, throttle: throttle, takesOnlyDisplaced: true
+        ).run()
+    }
+
     /// Decides a batch of keys, saves the losing files, copies the winning ones, and notes the
     /// outcomes.
-    private func resolve(_ keys: [NeedleKey]) async throws(StepError) -> FileCopier.Outcome {
+    private func resolve(_ keys: [NeedleKey], _ hasSavedDisplaced: inout Bool)
+        async throws(StepError) -> FileCopier.Outcome
+    {
         let mine = try await KeyStates(keys, on: own, throttle.environment)
         let theirs = try await KeyStates(
             keys.filter { mine[$0] != nil }, on: primary, throttle.environment)
         let open = keys.filter { decide($0, mine, theirs) != nil }
         let ownObjects = try await bucket?.objects(open, on: own) ?? [:]
         let otherObjects = try await bucket?.objects(open, on: primary) ?? [:]
-        let plan = open.compactMap { key in
+        let displaced =
+            try await bucket?.displaced(open.compactMap { ownObjects[$0] }, onPrimary: true) ?? []
+        let plan = open.compactMap { key -> (key: NeedleKey, resolution: Resolution)? in
+            let isDisplaced = ownObjects[key].map { displaced.contains($0.name) } ?? false
+            guard isDisplaced || !takesOnlyDisplaced else { return nil }
             let isRepaired = otherObjects[key].map { $0.tag == $0.repairTag } ?? false
             var resolution = decide(key, mine, theirs, isRepaired: isRepaired)
             if let bucket {
                 resolution = bucket.adapt(resolution, to: key, mine, theirs, canCopy: canCopy)
-                if resolution == .copied, ownObjects[key].map(bucket.canTake) == false {
+                let cannotTake = isDisplaced || ownObjects[key].map(bucket.canTake) == false
+                if resolution == .copied, cannotTake {
                     resolution = .saved
                 }
             }
@@ -189,6 +210,11 @@ struct VolumeResolver {
         var outcome = FileCopier.Outcome()
         var failed = Set<NeedleKey>()
         if !options.isDryRun {
+            let replacesChunks = !isFenced && bucket?.holdsNames == false && primary != nil
+            if replacesChunks, !hasSavedDisplaced, !chosen(.saved).isEmpty {
+                try await saveDisplacedObjects()
+                hasSavedDisplaced = true
+            }
             let unreadable = try await save(
                 chosen(.saved, .uncertain), from: own, ownObjects, isPrimary: false)
             outcome.damaged = unreadable
@@ -220,6 +246,14 @@ struct VolumeResolver {
                 output.note(
                     resolution, of: ResolvedObject(record, in: own.entry.volume, of: bucket.name))
                 continue
+            }
+            if let bucket, bucket.holdsNames, key == RecordKey.configuration, resolution != .copied,
+                resolution != .deleted
+            {
+                throttle.environment.log(
+                    "bucket \(bucket.name) keeps the primary's policy, CORS and expiry, without the changes "
+                        + "that \(own.site.name) has made to them: check them with an S3 client",
+                    isWarning: true)
             }
             output.note(
                 resolution,
