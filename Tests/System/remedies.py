@@ -458,9 +458,11 @@ def dead_master(lab, ledger):
     ledger.query += "&replication=001"
     lab.set_up(ledger, masters=3)
     with ledger.traffic():
-        lab.masters.pop().kill()
+        (removed := lab.masters.pop()).kill()
         lab.follow("raft remove")
         lab.end(ledger)
+    removed.start()
+    lab.wait("its advice", lambda: lab.offline("status", f"-master={removed.address}", code=1, says="the others may have a leader"))
 
 
 @follows("collection set")

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Runs the drills for buckets by the commands that status and the manual print, and then compares every object and the listing.
 
-    dead_disk     a disk with a replica of the names dies under writes, and is replaced
-    lost_masters  the state of all masters is lost
-    full          a cluster without a free byte is emptied through S3, and takes puts again
-    undone        `aws s3 rm --recursive` is undone
-    migrated      rclone moves a bucket from SeaweedFS and from MinIO
+    dead_disk      a disk with a replica of the names dies under writes, and is replaced
+    replaced_disk  status does not blame a replaced disk during a later outage
+    lost_masters   the state of all masters is lost
+    full           a cluster without a free byte is emptied through S3, and takes puts again
+    undone         `aws s3 rm --recursive` is undone
+    migrated       rclone moves a bucket from SeaweedFS and from MinIO
 
 The binary is WEED_BINARY. The servers use free ports on loopback, and the disks are in a mount namespace of this script's own.
 """
@@ -188,6 +189,19 @@ def dead_disk(lab, random):
     objects.verify()
 
 
+def replaced_disk(lab, _):
+    s3 = lab.begin(servers=3)
+    replaced, other, _ = lab.servers
+
+    def put():
+        lab.wait("a put", lambda: s3.put("pics/a", b"a"))
+    put(), lab.destroy(replaced), put()
+    replaced.directory.mkdir(), lab.join(replaced), lab.healthy()
+    lab.stop(other), put()
+    status = lab.run("status", code=1, says=f"{other.address} is disconnected")
+    check("without the disk" not in status, f"the new disk is blamed: {status}")
+
+
 def lost_masters(lab, random):
     lab.start(3, 3, ["-defaultReplication=001"])
     objects = Objects(lab, s3 := S3(lab.gateway().port), random)
@@ -344,4 +358,4 @@ def migrated(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-drills", __doc__, [dead_disk, lost_masters, full, undone, migrated], Site)
+    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, undone, migrated], Site)

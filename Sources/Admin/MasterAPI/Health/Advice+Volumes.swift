@@ -57,6 +57,8 @@ extension Advice {
                 if member.server != nil {
                     others.append((id, "on \(url) \(member.absenceText ?? "")"))
                 } else if running.contains(url) {
+                    // A disk that was replaced and filled again must not look like the missing one.
+                    if volume.set.members.contains(where: { $0.server.url == url }) { continue }
                     places["\(url) is running without the disk of \(path) that holds", default: []]
                         .append(id)
                 } else {

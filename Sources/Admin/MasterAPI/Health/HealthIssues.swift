@@ -168,6 +168,12 @@ struct HealthIssues {
             issue.remedy = "This master restarts by itself when its disk has room again."
             return issue
         }
+        if view.raftStatus.stopped != nil, !others.isEmpty {
+            issue.remedy =
+                "This master has stopped, but the others may have a leader. Ask them: "
+                + PrintedCommand.weed("status", master: others.joined(separator: ","))
+            return issue
+        }
         let voters = view.raftStatus.membership.members.count { $0.role == .voter }
         if voters > 1, !view.raftStatus.waiting.isEmpty {
             // Raft's own messages, which are the reason, already say what to do.
