@@ -86,7 +86,9 @@ package final class SecurityMonitor: Sendable {
                 new.isFileEmpty, !current.isFileEmpty
             {
                 seen.settings = .failure(
-                    SecurityError("\(path) is missing or empty; send SIGHUP if that is intended"))
+                    SecurityError(
+                        "\(path) is missing or empty; send SIGHUP if that is intended, but to turn tokens "
+                            + "off, restore it with key = \"\""))
             }
             defer { state.polled = seen }
             let isChanged = seen != state.attempted
