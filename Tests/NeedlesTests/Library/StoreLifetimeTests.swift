@@ -110,7 +110,7 @@ import Testing
             }
         }
         try await VolumeStore.withStore(directory: scratch.path) {
-            try await $0.openVolume(1).put([7], at: 1)
+            _ = try await $0.openVolume(1).put([7], at: 1)
         }
         let data = scratch.path + "/1.dat"
         try PosixDisk().rename(data, to: scratch.path + "/away")
