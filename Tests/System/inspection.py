@@ -164,6 +164,15 @@ class Inspection(unittest.TestCase):
         self.assertEqual([one["volume"] for one in results if "error" in one], [int(fid.split(",")[0])])
         self.assertEqual(len(results), len(report))
 
+    def test_a_missing_data_file_is_not_overlooked(self):
+        data = self.data / f"pics_{self.start().split(',')[0]}.dat"
+        self.stop()
+        data.unlink()
+        for command in ["index", "verify"], ["index", "stats"], ["compact"], ["export", "-o=all.tar"]:
+            self.weed(*command, *self.flags, code=1)
+        data.with_suffix(".vif").unlink()
+        self.weed("index", "verify", *self.flags)
+
     def test_closed_and_full_output(self):
         self.start()
         reader, writer = os.pipe()

@@ -31,7 +31,7 @@ package struct DirectorySide: ComparedSide {
     }
 
     package func omittedVolumes() throws(ClientFailure) -> [OmittedVolume] {
-        try OmittedVolume.all(in: directories)
+        try OmittedVolume.all(in: directories, indexDirectory: indexDirectory)
     }
 
     private func open(

@@ -6,7 +6,9 @@ import Platform
 
 extension OmittedVolume {
     /// Finds the volumes whose data is in none of the directories' data files.
-    package static func all(in directories: [String]) throws(ClientFailure) -> [OmittedVolume] {
+    package static func all(
+        in directories: [String], indexDirectory: String?
+    ) throws(ClientFailure) -> [OmittedVolume] {
         var found = [OmittedVolume]()
         var dataFiles = [VolumeName: String]()
         do {
@@ -17,7 +19,8 @@ extension OmittedVolume {
             }
             for directory in directories {
                 for file in try PosixDisk().list(directory) {
-                    guard var volume = classify(file, in: directory, dataFiles) else { continue }
+                    guard var volume = classify(file, in: directory, indexDirectory, dataFiles)
+                    else { continue }
                     volume.place = directory
                     found.append(volume)
                 }
@@ -28,10 +31,11 @@ extension OmittedVolume {
         return distinct(found)
     }
 
-    /// Returns the omitted volume that a file is part of: one that exists only as shards, or in
-    /// SeaweedFS's tier.
+    /// Returns the omitted volume that a file is part of: one that exists only as shards, is in
+    /// SeaweedFS's tier, or has lost its data file.
     private static func classify(
-        _ file: String, in directory: String, _ dataFiles: [VolumeName: String]
+        _ file: String, in directory: String, _ indexDirectory: String?,
+        _ dataFiles: [VolumeName: String]
     ) -> OmittedVolume? {
         if let shard = ShardName(fileName: file) {
             let name = VolumeName(collection: shard.collection, id: shard.id.volume)
@@ -45,8 +49,14 @@ extension OmittedVolume {
             return (length ?? 0) <= 8 ? OmittedVolume(unconverted: name) : nil
         }
         guard parsed.kind == .settings, dataFiles[name] == nil else { return nil }
-        return UnservedVolume.tiered(name, in: directory).map {
-            OmittedVolume(name, reason: $0.reason)
+        if let tiered = UnservedVolume.tiered(name, in: directory) {
+            return OmittedVolume(name, reason: tiered.reason)
         }
+        let volume = VolumeOnDisk(directory: directory, indexDirectory: indexDirectory, name: name)
+        guard volume.hasLostDataFile else { return nil }
+        return OmittedVolume(
+            name,
+            reason: "\(name).dat is missing, although the volume's other files exist; "
+                + "restore it, or remove \(file) if the volume is not needed here")
     }
 }

@@ -121,10 +121,10 @@ struct VolumeSelection {
         return try dataFiles(missing: missing)
     }
 
-    /// Returns the selected volumes that are tiered, or have only shards in the directories.
+    /// Returns the selected volumes that have files in the directories, but no data file.
     func omittedVolumes() throws(CommandFailure) -> [OmittedVolume] {
         let ids = Set(ids)
-        return try OmittedVolume.all(in: directories).filter {
+        return try OmittedVolume.all(in: directories, indexDirectory: indexDirectory).filter {
             (ids.isEmpty || ids.contains($0.name.id))
                 && (collection.isEmpty || collection.isExactly($0.name.collection))
         }

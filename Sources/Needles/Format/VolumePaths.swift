@@ -95,6 +95,12 @@ struct VolumePaths: Sendable, Equatable {
         return found.mapValues { $0.sorted(by: >) }
     }
 
+    /// Returns whether the volume's other files exist without its data file.
+    func hasLostDataFile(_ disk: any Disk) -> Bool {
+        // A delete removes the settings file durably, while its index may return after a power cut.
+        disk.exists(info) && !disk.exists(data) && !indexGenerations().isEmpty
+    }
+
     /// Returns whether there are SeaweedFS shards of the volume, which share its settings file.
     func sharesInfoWithShards(_ disk: any Disk) -> Bool {
         disk.exists(base + ".ecx") || disk.exists(indexBase + ".ecx")

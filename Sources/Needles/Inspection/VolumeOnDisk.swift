@@ -16,6 +16,12 @@ package struct VolumeOnDisk {
 
     package var dataPath: String { "\(directory)/\(name).dat" }
 
+    /// Whether the volume's settings and index exist without its data file.
+    package var hasLostDataFile: Bool {
+        VolumePaths(directory: directory, indexDirectory: indexDirectory ?? directory, name: name)
+            .hasLostDataFile(PosixDisk())
+    }
+
     /// Whether the data file can be read, and is a thin replica of an erasure-coded volume.
     package var isThin: Bool {
         guard let file = try? PosixDisk().open(dataPath, .read),

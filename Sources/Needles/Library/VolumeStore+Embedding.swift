@@ -105,10 +105,7 @@ extension VolumeStore {
     private func requireNoRemains(of name: VolumeName) throws(NeedleError) {
         for number in configuration.directories.indices {
             let paths = configuration.paths(number, name)
-            // A delete removes the settings file durably, while its index may return after a power cut.
-            guard configuration.disk.exists(paths.info), !configuration.disk.exists(paths.data),
-                !paths.indexGenerations().isEmpty
-            else { continue }
+            guard paths.hasLostDataFile(configuration.disk) else { continue }
             throw .invalid(
                 "\(paths.data) is missing, although the volume's other files exist: restore it and "
                     + "open the store again, or remove \(paths.info) to start the volume empty")
