@@ -331,8 +331,8 @@ def undeleted(lab, random):
     s3.put("pics/a/reused", b"new"), time.sleep(2)
     lab.run("bucket undelete -within=1s pics", says="0 restored")
     lab.run("bucket undelete -within=1h -dryRun pics", says='"b": would be restored')
-    for count in 2, 0:
-        lab.run("bucket undelete -within=1h -prefix=a/ pics", says=f"{count} restored")
+    for selection, count in ("-object=a/", 0), ("-object=a/empty", 1), ("-prefix=a/", 1), ("-prefix=a/", 0):
+        lab.run(f"bucket undelete -within=1h {selection} pics", says=f"{count} restored")
     check(lab.stored_bytes() < 2 * 5 * MIB + 10_000, "an undelete has left unused files")
     check([s3.get(f"pics/{name}") for name in s3.names("pics")] == [b"", b"".join(parts), b"new"], "the wrong objects are back")
     part = s3.expect(206, "GET", "pics/a/large", query={"partNumber": 2})

@@ -36,12 +36,15 @@ package struct BucketRepair: Sendable {
     }
 
     /// Restores the objects with a prefix that were deleted since a Unix second, unless their name is in use again.
-    package func undelete(prefix: [UInt8], since: UInt64) async throws {
+    ///
+    /// With `isExact`, the prefix is the whole name.
+    package func undelete(prefix: [UInt8], isExact: Bool = false, since: UInt64) async throws {
         try await bucket.records.scanAllMembers(
             RecordKey.objects, by: { .scanDeleted($0, prefix: prefix, since: since) }
         ) { page in
+            let chosen = page.filter { !isExact || $0.record.name == prefix }
             // A member that was away may have only an earlier version.
-            let latest = Dictionary(page.map { ($0.key, $0.record) }) {
+            let latest = Dictionary(chosen.map { ($0.key, $0.record) }) {
                 $0.modified > $1.modified ? $0 : $1
             }
             try await restore(latest.sorted { $0.key < $1.key }.map { ($0.value, nil) })

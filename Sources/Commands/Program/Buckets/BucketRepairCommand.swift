@@ -12,7 +12,7 @@ import ReplicaControl
 struct BucketRepairCommand: Previewable, Sendable {
     private enum Task {
         case check(removesLost: Bool)
-        case undelete(prefix: String, within: Period?)
+        case undelete(prefix: String, object: String?, within: Period?)
     }
 
     static let check = Command(
@@ -43,6 +43,9 @@ struct BucketRepairCommand: Previewable, Sendable {
                 flags,
                 .undelete(
                     prefix: flags.value("prefix", default: "", "Only names that begin with this."),
+                    object: flags.commandLineOnly {
+                        $0.optional("object", as: String.self, "Only the object of this name.")
+                    },
                     within: flags.optional(
                         "within",
                         "The time within which they were deleted: 30m, 2h or 7d. Required.")))
@@ -59,11 +62,16 @@ struct BucketRepairCommand: Previewable, Sendable {
     }
 
     func check() throws {
-        guard case .undelete(let prefix, let within) = task else { return }
+        guard case .undelete(let prefix, let object, let within) = task else { return }
         guard within != nil else {
             throw UsageError("say since when the objects were deleted, such as -within=2h")
         }
-        guard prefix.utf8.count <= 1024 else { throw UsageError("-prefix can have 1024 bytes") }
+        guard prefix.isEmpty || object == nil else {
+            throw UsageError("give -prefix or -object, not both")
+        }
+        guard (object ?? prefix).utf8.count <= 1024 else {
+            throw UsageError("a name can have 1024 bytes")
+        }
     }
 
     /// Returns the number of objects that were checked, if all were.
@@ -72,10 +80,11 @@ struct BucketRepairCommand: Previewable, Sendable {
             let repair = BucketRepair(bucket, isDryRun: isDryRun, report: report)
             switch task {
             case .check(let removesLost): return try await repair.check(removesLost: removesLost)
-            case .undelete(let prefix, let within):
+            case .undelete(let prefix, let object, let within):
                 let now = UInt64(WallClock.seconds)
                 try await repair.undelete(
-                    prefix: Array(prefix.utf8), since: now - min(now, within?.seconds ?? 0))
+                    prefix: Array((object ?? prefix).utf8), isExact: object != nil,
+                    since: now - min(now, within?.seconds ?? 0))
                 return nil
             }
         }
