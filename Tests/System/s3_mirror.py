@@ -8,6 +8,7 @@
     refill     the primary loses its only disk, and takes its bucket from the standby
     snapshot   a primary is put back whole, and assigns the keys of the standby's objects again
     displaced  the standby takes over from such a primary
+    disputed   the disputes end with that takeover, although the old primary is down
     seeded     a standby that starts from a backup disputes nothing
     revived    a deleted bucket returns only on request, and its objects by the printed commands
     clients    restic and rclone write through two gateways, during a switchover and back; needs both
@@ -280,6 +281,7 @@ def displaced(lab, random):
     lab.process.kill()
     output = lab.b.run("mirror promote -force -yes", says="lacks the data of 3 objects")
     check(all(f'"{name}" is lost' in output for name in later), f"the takeover says {output}")
+    check("-discard" not in lab.b.run("status", code=None), "the new primary reports the disputes that it had as the standby")
     lab.start_process()
     lab.come_back(code=1, says="lacks the data of 3 objects")
     saved = [path.read_bytes() for path in lab.base.glob("resolved/conflicts/*") if path.is_file()]
@@ -289,6 +291,17 @@ def displaced(lab, random):
     lab.b.run("bucket check -repair pics", says="3 removed")
     lab.b.stored_bytes()
     holds(new, "pics", objects)
+
+
+def disputed(lab, random):
+    """The mirror process outlives the primary."""
+    reuse_keys(lab, random)
+    lab.b.run("status", code=1, says="-discard")
+    for node in lab.a.masters + lab.a.servers:
+        node.terminate()
+    lab.b.run("mirror promote -force -yes", says="disputed")
+    time.sleep(3)
+    lab.wait("the end of the disputes", lambda: "-discard" not in lab.b.run("status", code=None))
 
 
 def seeded(lab, _):
@@ -380,4 +393,4 @@ def clients(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rivals, refill, snapshot, displaced, seeded, revived, clients], GatewaySites)
+    run_scenarios("s3_mirror", __doc__, [standby, recreated, takeover, rivals, refill, snapshot, displaced, disputed, seeded, revived, clients], GatewaySites)

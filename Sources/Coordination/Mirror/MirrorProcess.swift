@@ -63,6 +63,11 @@ package struct MirrorProcess {
         let results = await [0, 1].inParallel { [views] index throws(StepError) in
             try await views[index].describe(reporting: sent[index])
         }
+        // A takeover ends the copy although the other site is down, or its findings would mix up the roles.
+        for case .success(let site) in results
+        where site.state.role == .primary && site.state.side == follower?.standbyState.side {
+            stop("not copying")
+        }
         let sites = [try results[0].get(), try results[1].get()]
         let pairing = Pairing(sites.map(\.overview), names: views.map(\.site.name))
         if case .unrelated(let reason) = pairing {

@@ -34,6 +34,8 @@ package final class SiteMemory: Sendable {
         var pair: UInt64 = 0
         var report: MirrorReport?
         var reportedAt = Duration.zero
+        /// Whether this site was the standby when it got the report.
+        var wasStandby = false
         var leaseEnd = Duration.zero
         /// The standby has every change from before this time; `nil` while the lag is unknown.
         var syncedAt: Duration?
@@ -99,6 +101,7 @@ package final class SiteMemory: Sendable {
             }
             heard.report = report
             heard.reportedAt = now.monotonic
+            heard.wasStandby = record.state.role == .standby
             guard report.pair == record.state.pair else {
                 heard.report?.fence = 0
                 return false
@@ -157,7 +160,10 @@ package final class SiteMemory: Sendable {
         let heard = withHeard(record, now) { $0 }
         status.lag = heard.syncedAt.map { max(.zero, now.monotonic - $0) }
         status.maxLagSeconds = record.maxLagSeconds
-        status.findings = heard.report?.findings ?? .init()
+        // What a site has kept or lacked as the standby says nothing about the other site.
+        if !heard.wasStandby || record.state.role == .standby {
+            status.findings = heard.report?.findings ?? .init()
+        }
         let note = note.valid(in: record.state)
         status.isPlanned = record.isPlanned
         status.partner = note.partner
