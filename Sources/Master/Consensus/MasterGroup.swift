@@ -14,6 +14,8 @@ package struct MastersView: Sendable {
     package internal(set) var shownLeader: PeerAddress?
     /// Whether ``leader`` is this master.
     package internal(set) var isOwn = false
+    /// The member that says that it leads, while this master's Raft node has stopped.
+    fileprivate var polledLeader: Member?
     /// The hosts of the other Raft members and of the masters in `-peers`.
     var hosts: Set<String> = []
     /// When the last leadership transfer began.
@@ -77,6 +79,13 @@ package final class MasterGroup: Sendable {
         }
     }
 
+    /// Sets the leader for a master whose Raft node has stopped, and returns whether it is another one.
+    ///
+    /// It takes effect with the next ``update(_:isOwn:)``.
+    func setPolledLeader(_ leader: Member?) -> Bool {
+        state.withLock { exchange(&$0.polledLeader, with: leader) != leader }
+    }
+
     /// Applies a new Raft status; `isOwn` is whether this master serves as the leader.
     ///
     /// The caller holds the lock of ``SharedState``, which keeps updates in order.
@@ -109,7 +118,9 @@ package final class MasterGroup: Sendable {
             if isOwn {
                 view.leader = own
                 view.shownLeader = own
-            } else if let leader = raftStatus.leader, leader.id != raftStatus.node {
+            } else if let leader = raftStatus.leader ?? view.polledLeader,
+                leader.id != raftStatus.node
+            {
                 view.shownLeader = configuration.master(leader.address)
                 let route = raftStatus.leaderRoute.flatMap(configuration.master) ?? view.shownLeader
                 view.leader = route?.expecting(Hexadecimal.text(leader.id))

@@ -25,6 +25,8 @@ package final class FollowerPoll: Sendable {
         var serverContacts: UInt64 = 0
         /// The seconds by which its clock is ahead of this master's; 0 if they agree.
         var clockLead: Int64 = 0
+        /// Whether it says that it is the leader.
+        var isLeader = false
     }
 
     private let latest = Mutex<[NodeID: Report]>([:])
@@ -35,6 +37,8 @@ package final class FollowerPoll: Sendable {
     }
 
     /// Polls while `core` leads, and hands over if volume servers reach only the followers.
+    ///
+    /// A master that its disk has stopped learns the leader in this way, so that it can still forward requests.
     func run(_ core: MasterCore, over channels: PeerChannels) async {
         var isolation = LeaderIsolation()
         var term: Term?
@@ -45,6 +49,9 @@ package final class FollowerPoll: Sendable {
             // Without a leader, every master asks, since a full disk may be the reason.
             let asks = core.isLeading || status.leader == nil
             let answers = await ask(asks ? followers : [], core, channels)
+            let isDisabled = status.stopped != nil && core.ownReport.directoryProblem != nil
+            let leader = followers.first { isDisabled && answers[$0.id]?.isLeader == true }
+            if core.masters.setPolledLeader(leader) { core.handleRaftStatus() }
             guard core.isLeading else { continue }
             let voters = answers.filter { status.membership.isVoter($0.key) }
             let successor = isolation.successor(
@@ -102,7 +109,8 @@ package final class FollowerPoll: Sendable {
                     hasExpiringCertificate: $0.isCertificateExpiring), directory: $0.directory,
                 directoryProblem: $0.directoryProblem.isEmpty ? nil : $0.directoryProblem,
                 serverContacts: $0.serverContacts,
-                clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0)
+                clockLead: abs(lead) > ClockTrust.tolerance ? lead : 0,
+                isLeader: PeerAddress($0.leader)?.http == follower.http)
         }
     }
 }

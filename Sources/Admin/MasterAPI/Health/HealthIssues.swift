@@ -184,7 +184,10 @@ struct HealthIssues {
     }
 
     private func silentMasters(_ view: MastersView) -> [HealthIssue] {
-        MemberRow.rows(core, view).compactMap { row in
+        // The cause of their silence is known, and a restart would not help.
+        let withoutState = Set(
+            core.followers.reports.filter { $0.directoryProblem != nil }.map(\.address))
+        return MemberRow.rows(core, view).compactMap { row in
             if row.hasRegressed {
                 return HealthIssue(
                     .attention, "Master \(row.address) has lost acknowledged Raft entries",
@@ -199,7 +202,7 @@ struct HealthIssues {
                     .attention, "Master \(row.address) is not storing new Raft entries",
                     remedy: "Check the disk of its `-mdir`, and stop no other master until then.")
             }
-            guard row.isSilent else { return nil }
+            guard row.isSilent, !withoutState.contains(row.address) else { return nil }
             return HealthIssue(
                 .attention, "Master \(row.address) is not responding",
                 remedy: "Restart it with its `-mdir`. If it is permanently lost: `weed raft "
