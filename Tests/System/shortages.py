@@ -10,6 +10,7 @@ import json
 import os
 import random
 import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -215,6 +216,41 @@ class Shortages(small_disk.DiskTest):
         for path in fillers:
             os.unlink(path)
         self.finish()
+
+    def test_a_master_that_its_full_disk_has_stopped_forwards_to_the_leader(self):
+        disk, masters = self.mount(self.base / "state0", 4), [f"127.0.0.1:{9333 + number}" for number in range(3)]
+        for number in range(3):
+            self.start("server", "-ip=127.0.0.1", f"-master.port={9333 + number}", f"-volume.port={8080 + number}", f"-dir=data{number}",
+                       f"-master.dir=state{number}", f"-master.peers={','.join(masters)}")
+        self.eventually(lambda: all(request("GET", f"{master}/readyz")[0] == 200 for master in masters), "three masters")
+
+        def has_stopped():
+            """The master frees its reserve, and every transfer adds to its log."""
+            subprocess.run(["dd", "if=/dev/zero", f"of={disk}/other", "oflag=append", "conv=notrunc"], capture_output=True, check=False)
+            self.weed("raft", "transfer", f"-master={masters[1]}")
+            return b"Stopped" in request("GET", f"{MASTER}/cluster/status")[1]
+
+        self.eventually(has_stopped, "the master's stop")
+        for _ in range(2):
+            self.eventually(lambda: request("GET", f"{MASTER}/dir/assign")[0] == 200, "an assign through the stopped master")
+            self.eventually(lambda: self.weed("raft", "transfer", f"-master={masters[1]}").returncode == 0, "another leader")
+        self.assertEqual(request("GET", f"{MASTER}/readyz")[0], 503)
+        self.eventually(lambda: "cannot keep its state" in (text := self.status().stdout) and "Restart it" not in text, "the cause alone")
+        (disk / "other").unlink()
+        self.eventually(lambda: self.status().returncode == 0, "a healthy cluster")
+
+    def test_status_names_one_nearly_full_disk_of_several(self):
+        small, large = self.mount(self.base / "small", 256), self.mount(self.base / "large", 2000)
+        self.start_master()
+        self.start("volume", "-ip=127.0.0.1", f"-master={MASTER}", f"-dir={small},{large}", "-minFreeSpace=1MiB")
+        self.store_some(1, 1000)
+        self.assertNotIn("little space", self.status().stdout)
+        (small / "other").write_bytes(bytes(shutil.disk_usage(small).free - (6 << 20)))
+        text = self.eventually(lambda: "1 disk has little space left" in (text := self.status().stdout) and text, "a note")
+        self.assertIn(f"{VOLUME}, {small}: ", text)
+        self.check_status()
+        (small / "other").unlink()
+        self.eventually(lambda: "little space" not in self.status().stdout, "the note's end")
 
     def test_a_limit_on_the_file_size(self):
         self.begin()

@@ -271,6 +271,14 @@ package struct ServerNode: ProtocolPeer {
         }
     }
 
+    /// The path and space of each directory that uploads avoid, because its disk is nearly full.
+    package var nearlyFullDirectories: [(path: String, space: DiskSpace)] {
+        zip(UInt32(0)..., paths).compactMap { number, path in
+            guard let room = rooms[number], room.isOpen, room.isNearlyFull else { return nil }
+            return (path, DiskSpace(total: room.totalBytes, free: room.freeBytes))
+        }
+    }
+
     /// Returns the number of directories in which uploads could get a new volume.
     func openDirectories(_ diskType: String) -> Int {
         guard free(diskType) > 0 else { return 0 }

@@ -3,6 +3,7 @@ import Cluster
 import Master
 import Model
 import Pages
+import ReplicaControl
 
 /// Reports what the leader does, or cannot do, to keep room for uploads.
 ///
@@ -13,7 +14,25 @@ struct SpaceIssues {
     private var topology: Topology { advice.view.topology }
 
     var all: [HealthIssue] {
-        [fillingDisks, lackOfSlots, unevenSpace, blockedSteps].compactMap(\.self)
+        [avoidedDisks, fillingDisks, lackOfSlots, unevenSpace, blockedSteps].compactMap(\.self)
+    }
+
+    /// The note about single disks, which the other disks of their server hide in its sum.
+    private var avoidedDisks: HealthIssue? {
+        let reasons = topology.sortedServers.filter {
+            $0.diskSpace.values.allSatisfy { $0.share < HealthIssue.fullShare }
+        }.flatMap { server in
+            server.nearlyFullDirectories.map { path, space in
+                "\(server.url), \(path): \(Quantity.size(space.free)) of "
+                    + "\(Quantity.size(space.total)) free"
+            }
+        }
+        guard !reasons.isEmpty else { return nil }
+        return HealthIssue(
+            .note, Advice.count(reasons.count, "disk", "has", "have") + " little space left",
+            reasons: reasons.limited,
+            remedy: "New files go to other disks where possible. If another program has filled "
+                + "the disk, free that space.")
     }
 
     /// The note about volumes that move early, and uploads that go to another disk type.
