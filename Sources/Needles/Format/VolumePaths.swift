@@ -98,7 +98,8 @@ struct VolumePaths: Sendable, Equatable {
     /// Returns whether the volume's other files exist without its data file.
     func hasLostDataFile(_ disk: any Disk) -> Bool {
         // A delete removes the settings file durably, while its index may return after a power cut.
-        disk.exists(info) && !disk.exists(data) && !indexGenerations().isEmpty
+        // A server holds a volume before it deletes it, so the hold marks an interrupted delete.
+        disk.exists(info) && !disk.exists(data) && !disk.exists(held) && !indexGenerations().isEmpty
     }
 
     /// Returns whether there are SeaweedFS shards of the volume, which share its settings file.
