@@ -16,6 +16,7 @@ The binary is WEED_BINARY. The servers use free ports on loopback. Only `full_di
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -115,6 +116,8 @@ def full_disk(lab, files):
     fill(lab, files, "pics")
     with open(ballast := server.directory / "hdd/ballast", "wb") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - 1_500_000)
+    # The move would fit, so the leader must know of the ballast before it gets the rule.
+    lab.wait("the report of the full disk", lambda: re.search("little space|nearly full|below -minFreeSpace", lab.run("status", code=None)))
     lab.set("pics", *MOVE)
     lab.wait("the obstacle", lambda: "too little free space" in lab.obstacle("pics"))
     check(lab.disks("pics_*.dat") == ["ssd"], "the volume has left its SSD")
