@@ -427,6 +427,13 @@ def lost_quorum(lab, ledger):
         example = re.search(r"weed raft recover -mdir=\S+ -keep=\S+", manual)[0]
         follow(lab, re.sub(r"-mdir=.*", f"-mdir={survivor.directory} -keep={node}", example))
         survivor.start()
+
+        def settle():
+            """A change that was under way can have reached only one replica."""
+            if "replicas that differ" in lab.run("status", code=None):
+                lab.follow("volume merge -yes")
+            return lab.run("status")
+        lab.wait("a healthy cluster", settle)
         lab.end(ledger)
 
 
@@ -522,7 +529,12 @@ def lost_shards(lab, ledger):
     with ledger.traffic():
         ledger.await_changes(40)
         lose_shards(lab, 3)
-        lab.follow("volume decode -force", says="gives up whatever cannot be read of")
+        remedy = lab.remedy("volume decode -force")
+        check("gives up whatever cannot be read of" in remedy, f"the remedy does not name its price: {remedy}")
+        # The stop may have left a replica behind, which only a second run can decode.
+        if "run the command again" in (output := follow(lab, command := lab.command(remedy, "volume decode -force"), code=None)):
+            output = lab.wait("the second decode", lambda: follow(lab, command))
+        check("volume 1: replication 001" in output, f"the volume is not decoded: {output}")
         lab.follow("restore -damaged")
         lab.end(ledger)
 

@@ -266,8 +266,14 @@ extension VolumeAdmin {
                             "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
                     }
                     guard kind.isDone(volume) else {
+                        // A replica that is behind cannot catch up from lost shards, so the job leaves it out.
+                        let advice =
+                            kind == .decode && isForced
+                            ? "; run the command again once all its replicas are up and in sync"
+                            : ""
                         throw CommandFailure(
-                            "not \(kind.participle): it has \(text); see `weed jobs \(id)`")
+                            "not \(kind.participle): it has \(text)\(advice); see `weed jobs \(id)`"
+                        )
                     }
                     if domain != nil, volume.failureDomain != domain { throw Coding.outdatedLeader }
                     return Coding.adding(job?.remark, to: text)
