@@ -112,14 +112,17 @@ def away(lab, random):
     lab.add(1)
     victim, survivor = lab.servers
     (second,) = lab.grow("", "-count=1", f"-node={survivor.address}")
-    write_tree(lab, random, {f"{number:02}.mp4": LARGE for number in range(12)} | {f"small{number}": 10 for number in range(30)})
-    lab.run(UPLOAD)
-    fids = listed(lab)
-    lost = [int(path.stem) for path in victim.directory.glob("*.dat")]
-    rows = json.loads(lab.run("volume files -o=json", *lost))
-    affected = {row.get("chunkOf", row["fid"]) for row in rows}
-    changed = next(name for name, fid in fids.items() if volume_of(fid) in lost)
-    check(first in lost and second not in lost and any(volume_of(fid) not in lost for fid in affected), "no file spans both servers")
+    # An upload takes its ids in batches, so one run can put all manifests on the same server.
+    for run in range(10):
+        write_tree(lab, random, {f"{run}-{number:02}.mp4": LARGE for number in range(12)} | {f"small{run}-{number}": 10 for number in range(30)})
+        lab.run(UPLOAD)
+        lost = [int(path.stem) for path in victim.directory.glob("*.dat")]
+        rows = json.loads(lab.run("volume files -o=json", *lost))
+        affected = {row.get("chunkOf", row["fid"]) for row in rows}
+        if is_spread := {volume_of(fid) in lost for fid in affected} == {True, False}:
+            break
+    check(first in lost and second not in lost and is_spread, "no file spans both servers")
+    changed = next(name for name, fid in listed(lab).items() if volume_of(fid) in lost)
 
     lab.stop(victim)
     write_tree(lab, random, {changed: 20, "z-new": 10})
