@@ -141,13 +141,20 @@ def during(lab, s3, random, what, event):
     say(f"{what}, {time.monotonic() - began:.0f} s: {len(changes)} changes took at most {max(changes):.2f} s, and {len(listings)} listings {max(listings):.1f} s")
 
 
+def replace(lab, server):
+    """Moves a server's volumes to a new one. The drain comes first, or the leader would give the names a third replica."""
+    lab.run("drain -patience=1", server.address, code=1)
+    lab.add(1)
+    lab.run("drain", server.address, says="safe to remove")
+
+
 def events(lab, s3, random):
     (names,) = lab.volumes("s3names_")
     stays, leaves = lab.members(names)[:2]
     during(lab, s3, random, "checkpoints", lambda: send(lab, s3, "put", 2 * NEW, COUNT, CHECKPOINT))
-    during(lab, s3, random, "a restart", lambda: (stays.kill(), stays.start(), lab.await_servers()))
+    during(lab, s3, random, "a restart", lambda: (lab.stop(stays), lab.join(stays)))
     during(lab, s3, random, "a vacuum", lambda: lab.run("volume vacuum -garbageThreshold=0", names))
-    during(lab, s3, random, "a move", lambda: lab.run("volume move", f"-from={leaves.address}", names))
+    during(lab, s3, random, "a move", lambda: replace(lab, leaves))
     # Only the replica that the move has made is left to answer.
     lab.stop(stays)
     lab.wait("its index", lambda: s3.get("many"))
@@ -161,9 +168,7 @@ def few(lab, _):
 
 
 def many(lab, random):
-    s3 = fill(lab, COUNT)
-    lab.add(1)
-    events(lab, s3, random)
+    events(lab, fill(lab, COUNT), random)
 
 
 def upkeep(lab, _):
