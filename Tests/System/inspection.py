@@ -170,10 +170,8 @@ class Inspection(unittest.TestCase):
         data.unlink()
         for command in ["index", "verify"], ["index", "stats"], ["compact"], ["export", "-o=all.tar"]:
             self.weed(*command, *self.flags, code=1)
-        # A server that is killed during a delete leaves these files.
         data.with_suffix(".held").touch()
-        self.weed("index", "verify", *self.flags)
-        data.with_suffix(".held").unlink()
+        self.weed("index", "verify", *self.flags, code=1)
         data.with_suffix(".vif").unlink()
         self.weed("index", "verify", *self.flags)
 

@@ -97,9 +97,7 @@ struct VolumePaths: Sendable, Equatable {
 
     /// Returns whether the volume's other files exist without its data file.
     func hasLostDataFile(_ disk: any Disk) -> Bool {
-        // A delete removes the settings file durably, while its index may return after a power cut.
-        // A server holds a volume before it deletes it, so the hold marks an interrupted delete.
-        disk.exists(info) && !disk.exists(data) && !disk.exists(held) && !indexGenerations().isEmpty
+        disk.exists(info) && !disk.exists(data) && !indexGenerations().isEmpty
     }
 
     /// Returns whether there are SeaweedFS shards of the volume, which share its settings file.
@@ -111,6 +109,9 @@ struct VolumePaths: Sendable, Equatable {
     ///
     /// Blocks. If `keepingNote` is true, ``unfinishedCopyNote`` is kept too.
     func removeFiles(_ disk: any Disk, keepingNote: Bool = false) throws(NeedleError) {
+        // The index goes first, because it can be rebuilt, and because an index without its data
+        // file looks like a loss.
+        for number in indexGenerations() { removeIndex(number) }
         do throws(DiskError) {
             let keepsInfo = sharesInfoWithShards(disk)
             // The data file must be gone for good before the files that keep it from taking writes.
@@ -126,7 +127,6 @@ struct VolumePaths: Sendable, Equatable {
         } catch {
             throw NeedleError(error)
         }
-        for number in indexGenerations() { removeIndex(number) }
         guard BucketName.holdsNames(name.collection) else { return }
         for path in [orderedIndex, orderedScratch] { removeEnvironment(path) }
     }

@@ -118,6 +118,26 @@ import Testing
         store.close()
     }
 
+    @Test(arguments: [".dat", ".vif"])
+    func anInterruptedDeleteIsNoLostDataFile(suffix: String) throws {
+        let scratch = Scratch()
+        let disk = FaultyDisk()
+        var configuration = self.configuration([scratch])
+        configuration.disk = disk
+        let store = try VolumeStore(configuration, logger: quiet)
+        try store.create(1, collection: "", replication: .single, ttl: .none, diskType: "")
+            .put(1, [1])
+        let paths = configuration.paths(0, VolumeName(collection: "", id: 1))
+        disk.fail(.remove, "/1" + suffix, code: EIO, forever: true)
+        #expect(throws: NeedleError.self) { try store.delete(1) }
+        store.close()
+        disk.heal()
+        #expect(disk.exists(paths.info) && !paths.hasLostDataFile(disk))
+        let reopened = try VolumeStore(configuration, logger: quiet)
+        #expect(try reopened.volume(1)?.get(1) == (suffix == ".dat" ? [1] : nil))
+        reopened.close()
+    }
+
     @Test func aFullStoreSaysWhy() throws {
         let scratches = [Scratch(), Scratch()]
         let store = try VolumeStore(configuration(scratches, max: 1), logger: quiet)
