@@ -208,15 +208,18 @@ extension Advice {
                     : ""))
     }
 
+    /// Describes the server's disk types that are nearly full, unless a directory has its own issue.
+    func fullDiskReasons(of server: ServerNode) -> [String] {
+        guard server.condition.problems.isEmpty else { return [] }
+        return server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
+            .sorted { $0.key < $1.key }.map { type, space in
+                "\(server.url) has \(Quantity.size(space.free)) of "
+                    + "\(Quantity.size(space.total)) free (\(DiskTypeName.shown(type)))"
+            }
+    }
+
     private var fullDisks: HealthIssue? {
-        let lines = view.topology.sortedServers.filter(\.condition.problems.isEmpty).flatMap {
-            server in
-            server.diskSpace.filter { $0.value.share >= HealthIssue.fullShare }
-                .sorted { $0.key < $1.key }.map { type, space in
-                    "\(server.url) has \(Quantity.size(space.free)) of "
-                        + "\(Quantity.size(space.total)) free (\(DiskTypeName.shown(type)))"
-                }
-        }
+        let lines = view.topology.sortedServers.flatMap(fullDiskReasons)
         guard !lines.isEmpty else { return nil }
         return HealthIssue(
             .attention,

@@ -20,7 +20,7 @@ struct SpaceIssues {
     /// The note about single disks, which the other disks of their server hide in its sum.
     private var avoidedDisks: HealthIssue? {
         let reasons = topology.sortedServers.filter {
-            $0.diskSpace.values.allSatisfy { $0.share < HealthIssue.fullShare }
+            advice.fullDiskReasons(of: $0).isEmpty
         }.flatMap { server in
             server.nearlyFullDirectories.map { path, space in
                 "\(server.url), \(path): \(Quantity.size(space.free)) of "
