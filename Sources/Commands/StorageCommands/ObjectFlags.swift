@@ -30,10 +30,17 @@ package struct ObjectFlags: Sendable {
     /// Returns the objects that `-prefix` or `-object` selects, if either is given.
     package func objects() throws(UsageError) -> ObjectSelection? {
         guard let bucket = try bucket(), let text = prefix ?? object else { return nil }
+        try Self.check(prefix: prefix, object: object)
+        return ObjectSelection(bucket, prefix: text, isExact: object != nil)
+    }
+
+    /// Throws unless the values of `-prefix` and `-object` can select objects.
+    package static func check(prefix: String?, object: String?) throws(UsageError) {
         guard prefix == nil || object == nil else {
             throw UsageError("give -prefix or -object, not both")
         }
-        guard text.utf8.count <= 1024 else { throw UsageError("a name can have 1024 bytes") }
-        return ObjectSelection(bucket, prefix: text, isExact: object != nil)
+        guard (prefix ?? object ?? "").utf8.count <= 1024 else {
+            throw UsageError("a name can have 1024 bytes")
+        }
     }
 }

@@ -7,6 +7,7 @@ import Locks
 import Model
 import Platform
 import ReplicaControl
+import StorageCommands
 
 /// `weed bucket check` and `weed bucket undelete`, which print the names that they restore or find lost.
 struct BucketRepairCommand: Previewable, Sendable {
@@ -66,12 +67,7 @@ struct BucketRepairCommand: Previewable, Sendable {
         guard within != nil else {
             throw UsageError("say since when the objects were deleted, such as -within=2h")
         }
-        guard prefix.isEmpty || object == nil else {
-            throw UsageError("give -prefix or -object, not both")
-        }
-        guard (object ?? prefix).utf8.count <= 1024 else {
-            throw UsageError("a name can have 1024 bytes")
-        }
+        try ObjectFlags.check(prefix: prefix.isEmpty ? nil : prefix, object: object)
     }
 
     /// Returns the number of objects that were checked, if all were.
