@@ -12,6 +12,7 @@ import shlex
 import shutil
 import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -528,13 +529,33 @@ def lost_shards(lab, ledger):
     encode(lab, ledger)
     with ledger.traffic():
         ledger.await_changes(40)
-        lose_shards(lab, 3)
-        remedy = lab.remedy("volume decode -force")
-        check("gives up whatever cannot be read of" in remedy, f"the remedy does not name its price: {remedy}")
-        # The stop may have left a replica behind, which only a second run can decode.
-        if "run the command again" in (output := follow(lab, command := lab.command(remedy, "volume decode -force"), code=None)):
-            output = lab.wait("the second decode", lambda: follow(lab, command))
-        check("volume 1: replication 001" in output, f"the volume is not decoded: {output}")
+    # A change in flight at the stop could leave an unlisted replica, which is another problem with its own remedy.
+    lose_shards(lab, 3)
+    with ledger.traffic():
+        lab.follow("volume decode -force", says="gives up whatever cannot be read of")
+        lab.follow("restore -damaged")
+        lab.end(ledger)
+
+
+def lost_shards_and_stale_replica(lab, ledger):
+    """The same command also decodes a stale replica that returns during the job."""
+    encode(lab, ledger)
+    with ledger.traffic():
+        lab.stop(stale := lab.third)
+        ledger.await_changes(80)
+    for shard in stale.shards(1):
+        shard.unlink()
+    lose_shards(lab, 1)
+    with ledger.traffic():
+        lab.remedy("volume decode -force")
+        # The paused server keeps the job running until the stale replica is connected.
+        lab.first.pause()
+        with ThreadPoolExecutor() as pool:
+            decoded = pool.submit(lab.run, "volume decode -force", 1)
+            lab.wait("the job", lambda: any(job["kind"] == "decode" for job in lab.ask("/vol/jobs")["jobs"]))
+            lab.join(stale)
+            lab.first.resume()
+            decoded.result()
         lab.follow("restore -damaged")
         lab.end(ledger)
 
@@ -593,5 +614,5 @@ if __name__ == "__main__":
         many_lost_volumes, old_disk,
         stale_replica, deleted_volume, damaged_file, lost_part, different_replicas, restarted_replica, unopenable_replica, dead_master,
         misplaced_replicas, surplus_replica, stopped_server, failing_backup, other_cluster, lost_quorum, jumped_clock,
-        reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, refused_rebuild, lost_thin_replicas,
-        raised_rule, vacuum_under_deletes], Operator, Ledger)
+        reached_quota, read_only_mark, blocked_drain, missing_shard, lost_shards, lost_shards_and_stale_replica,
+        refused_rebuild, lost_thin_replicas, raised_rule, vacuum_under_deletes], Operator, Ledger)

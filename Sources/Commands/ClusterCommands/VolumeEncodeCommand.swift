@@ -255,7 +255,10 @@ extension VolumeAdmin {
                     let job: ListedJob?
                     do throws(JobFailure) {
                         // Both jobs can be repeated, so a new leader is simply asked again.
-                        job = try await cluster.perform(request, id)
+                        job =
+                            kind == .decode && isForced
+                            ? try await cluster.decodeWithLoss(request, id)
+                            : try await cluster.perform(request, id)
                     } catch {
                         throw CommandFailure("not \(kind.participle): \(error.text)")
                     }
@@ -266,11 +269,9 @@ extension VolumeAdmin {
                             "; \(Quantity.count(lost, "file")) given up, which `weed volume verify \(id)` lists"
                     }
                     guard kind.isDone(volume) else {
-                        // A replica that is behind cannot catch up from lost shards, so the job leaves it out.
                         let advice =
                             kind == .decode && isForced
-                            ? "; run the command again once all its replicas are up and in sync"
-                            : ""
+                            ? "; run the command again once all its replicas are up" : ""
                         throw CommandFailure(
                             "not \(kind.participle): it has \(text)\(advice); see `weed jobs \(id)`"
                         )

@@ -166,6 +166,29 @@ import Testing
         }
     }
 
+    @Test func membersThatCannotReconcileWaitForAForcedDecode() {
+        play { world, id in
+            try world.complete(Self.encode, for: id)
+            for machine in world.machines[1...] { machine.takeBackup() }
+            try world.put(0, in: id, on: 0)
+            for machine in world.machines { machine.stop() }
+            for number in 1...2 { try world.restoreSnapshot(on: number) }
+            world.machines[0].start()
+            for file in world.shards[id].files { world.erasure.lose(file) }
+            try world.wait(for: "a failed reconciliation") {
+                world.leader?.scheduler.notes[id]?.errors[.reconfigure] != nil
+            }
+            world.submit(.decode(force: true), id)
+            try world.wait(for: "the rebase") { world.steps(of: id).contains("rebase") }
+            let epoch = world.register.catalog[id]?.epoch
+            world.machines[1].server?.frozenUntil = world.now + 2 * second
+            try world.run(for: 1500 * millisecond)
+            try world.expect(world.steps(of: id).contains("rebase"), "the job to run")
+            try world.expect(world.register.catalog[id]?.epoch == epoch, "no new epoch")
+            try world.wait(for: "full replicas") { world.shards.basesInUse(of: id).isEmpty }
+        }
+    }
+
     @Test func aForcedDecodeReportsNoLossBesideAnIntactFullReplica() {
         play(copies: 2) { world, id in
             let wanted = world.contents(id, on: 0)

@@ -178,7 +178,18 @@ struct Checker<Map: ClusterMap> {
         if set.awaitsResumption { return true }
         guard !isActive || set.hasRepairableGap, set.hasSource, set.responsive.count >= set.quorum
         else { return false }
+        guard !awaitsForcedDecode else { return false }
         return set.missing.isEmpty || note.hasReached(Checker.reconnectTime, now: now)
+    }
+
+    /// Whether the members are left inactive until a forced decode has rewritten all of them.
+    ///
+    /// They may be unable to reconcile from their lost base. An attempt during the job would void
+    /// its directives, or go on without the member that is still thin.
+    private var awaitsForcedDecode: Bool {
+        guard case .erasure(.rebase(_, .full(acceptsLoss: true))) = running?.steps.last
+        else { return false }
+        return hasUnreadableBase && !set.responsive.contains(where: set.isActive)
     }
 
     private mutating func isAdoptionDue() -> Bool {
