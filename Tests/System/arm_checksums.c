@@ -24,7 +24,12 @@ int main(int count, char **arguments) {
     for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = (unsigned char)rand();
     if (weed_crc32c(0, "123456789", 9) != 0xe3069283u) return puts("the check value is wrong"), 1;
     for (size_t round = 0; round < 400; round++) {
-        size_t start = rand() % 16, length = round < 64 ? round : round < 96 ? 3 * STRETCH - 80 + round : rand() % (sizeof bytes - 16);
+        size_t start = rand() % 16;
+        // The first rounds cover the shortest inputs, and the lengths at which each kind of stretch begins.
+        size_t length = round < 64    ? round
+                        : round < 96  ? 3 * SHORT_STRETCH - 80 + round
+                        : round < 128 ? 3 * LONG_STRETCH - 112 + round
+                                      : rand() % (sizeof bytes - 16);
         uint32_t crc = (uint32_t)rand();
         if (weed_crc32c(crc, bytes + start, length) == reference(crc, bytes + start, length)) continue;
         return printf("wrong for %zu bytes from %zu\n", length, start), 1;
