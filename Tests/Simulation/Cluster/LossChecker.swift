@@ -197,7 +197,8 @@ final class LossChecker {
         return excuse(for: loss.record, of: id, on: machine.diskNumber)
     }
 
-    /// Returns whether a failed overwrite has replaced the change on every member, and was damaged there.
+    /// Returns whether a change and its failed overwrite are on different replicas, and the one that
+    /// every member has is damaged there.
     private func hasLostToDamagedVersion(_ loss: Ledger.Loss, of id: VolumeID) -> Bool {
         guard let history = world.oracle.volumes[id], let members = history.row?.members,
             !members.isEmpty, let damagedAt = history.keys[loss.key].damagedAt
@@ -206,10 +207,16 @@ final class LossChecker {
             $0.volume == id && $0.key == loss.key && !$0.isDelete
                 && $0.began > loss.promise.change.ended && $0.began < damagedAt
         }
+        var chosen = overwrites
+        if case .file(let number) = loss.record.content,
+            world.oracle.operations[number].began > loss.promise.change.ended
+        {
+            chosen.append(loss.promise.change)
+        }
         return members.allSatisfy { member in
             guard let disk = world.machine(with: member)?.diskNumber else { return false }
             return ledger.record(loss.key, on: disk, of: id)?.content == .damaged
-                && overwrites.contains { $0.disks.contains(disk) }
+                && chosen.contains { $0.disks.contains(disk) }
         }
     }
 
