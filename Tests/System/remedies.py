@@ -407,7 +407,7 @@ def other_cluster(lab, ledger):
         other.close()
         follow(lab, lab.command(remedy, "raft reset"), {"<its directory>": foreign.directory})
         foreign.start([*foreign.words, f"-peers={own.address}"])
-        lab.wait("two masters", lambda: lab.run("status", code=None, says="2 of 2 up\nVolume"))
+        lab.wait("two masters", lambda: lab.run("status", code=None, says="2 of 2 up (two voting masters"))
         ledger.await_changes(20)
     ledger.check()
 
