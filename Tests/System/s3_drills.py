@@ -317,6 +317,8 @@ def move_from(lab, peer, random):
     settings = textwrap.dedent(re.search(r"```ini\n(.*?) *```", section(*MOVE), re.DOTALL)[1])
     (lab.base / "move.conf").write_text(replace_all(settings, {":9000": f":{old.port}", ":8334": f":{new.port}"}))
     first, *rest = map(shlex.split, manual(*MOVE, "rclone"))
+    # rclone compares sizes and whole seconds, so the overwrite must not share its second with the first put.
+    time.sleep(1)
     lab.tool(*first)
 
     for name in "changed", "added":
