@@ -496,6 +496,9 @@ def kills(cluster: Cluster, files: Files, options: argparse.Namespace) -> None:
     """The leader, a volume server or the command dies during each kind of job."""
     cluster.start(4, masters=3)
     volume = fill(cluster, files, size=300_000)
+    # The first encode of a cluster is refused while a master is down, because its release is unknown.
+    encode(cluster, volume)
+    cluster.run("volume decode", volume)
     jobs = (("encode -shards=4+2", 6), ("vacuum -garbageThreshold=0", 6), ("decode", 0))
     with files.load(), files.excusing("reads", "changes"):
         for victim in ("leader", "server", "command") * options.rounds:
