@@ -5,7 +5,7 @@ import shutil
 import sys
 
 PARTS = ["Sources/Coordination/Raft", "Sources/Coordination/Allocation", "Sources/Support/Model", "Sources/Protocol/ReplicaControl",
-         "Tests/Support/RaftSupport", "Tests/Simulation/Masters"]
+         "Sources/C/CPosix", "Sources/Support/Locks", "Tests/Support/RaftSupport", "Tests/Simulation/Masters"]
 FEATURES = """let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
@@ -14,6 +14,8 @@ FEATURES = """let features: [SwiftSetting] = [
 PACKAGE = """// swift-tools-version: 6.2
 import PackageDescription
 """ + FEATURES + """let package = Package(name: "weed", targets: [
+    .target(name: "CPosix", path: "Sources/C/CPosix"),
+    .target(name: "Locks", dependencies: ["CPosix"], path: "Sources/Support/Locks", swiftSettings: features),
     .target(name: "Model", path: "Sources/Support/Model", swiftSettings: features),
     .target(name: "Raft", dependencies: ["Model"], path: "Sources/Coordination/Raft", swiftSettings: features),
     .target(name: "ReplicaControl", dependencies: ["Model"], path: "Sources/Protocol/ReplicaControl", swiftSettings: features),
@@ -22,7 +24,7 @@ import PackageDescription
         name: "RaftSupport", dependencies: ["Raft"], path: "Tests/Support/RaftSupport",
         swiftSettings: features),
     .testTarget(
-        name: "SimulationTests", dependencies: ["Raft", "RaftSupport", "Allocation", "Model"],
+        name: "SimulationTests", dependencies: ["Raft", "RaftSupport", "Allocation", "Locks", "Model"],
         path: "Tests/Simulation/Masters", swiftSettings: features),
 ], swiftLanguageModes: [.v6])
 """
