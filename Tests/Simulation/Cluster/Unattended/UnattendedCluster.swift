@@ -80,14 +80,25 @@ final class UnattendedCluster: @unchecked Sendable {
         }
     }
 
-    /// The first volume that status complains of.
-    private var alarm: VolumeID? { ids.first { world.health(of: $0)?.isHealthy != true } }
+    /// Returns the first volume that status complains of, except that `raised` may await a replica.
+    private func alarm(raised: VolumeID?) -> VolumeID? {
+        ids.first { id in
+            guard let health = world.health(of: id) else { return true }
+            guard id == raised, health.set.row.isResizing else { return !health.isHealthy }
+            return !health.isHealthy && health.issues.contains { $0.kind != .underReplicated }
+        }
+    }
 
     // MARK: 26: planned work
 
     private func perform(_ work: Work, on id: VolumeID) throws {
         guard let machine = world.pick(from: world.lookup(id)) else { return }
         world.tell("the planned work is \(work), volume \(id), \(machine.address.host)")
+        // A decode raises the replication again, if the operator has lowered that of the thin replicas.
+        let row = world.register.catalog[id]
+        let raises =
+            work == .decode
+            && (row?.encodings.plainReplication?.copies ?? 0) > (row?.replication.copies ?? 0)
         switch work {
         case .move: world.submit(.move(from: world.key(machine.number), to: nil), id)
         case .vacuum: world.submit(.vacuum(threshold: 0, isAutomatic: false), id)
@@ -103,20 +114,20 @@ final class UnattendedCluster: @unchecked Sendable {
         for delay in 0..<10 {
             world.timeline.after(delay * 4 * millisecond) { self.sendChanges(to: id) }
         }
-        try watchStatus(during: work)
+        try watchStatus(during: work, raising: raises ? id : nil)
         guard !world.drains.isEmpty else { return }
         world.drain([])
         try watchStatus(during: work)
     }
 
     /// Looks at status after every change of the leader's state, until no job has run for a while.
-    private func watchStatus(during work: Work) throws {
+    private func watchStatus(during work: Work, raising raised: VolumeID? = nil) throws {
         var busyAt = world.now
         var version: UInt64?
         try world.run {
             guard let leader = world.leader else { return true }
             if !leader.scheduler.running.isEmpty { busyAt = world.now }
-            if version != leader.conditions.stateVersion, let id = alarm {
+            if version != leader.conditions.stateVersion, let id = alarm(raised: raised) {
                 world.fail(26, "\(work) raises an alarm: \(world.describe(id))")
             }
             version = leader.conditions.stateVersion
@@ -152,7 +163,10 @@ final class UnattendedCluster: @unchecked Sendable {
             try requireHealth(of: repairable, "the repair delay of \(event)")
             try requireChanges(in: repairable, invariant, "after the repair delay of \(event)")
             // After a vacuum, a late replica needs an operator if a change was under way when it left.
-            for id in repairable where isQuiet || world.register.catalog[id]?.resumption == nil {
+            for id in repairable
+            where (isQuiet && !hasFailedChange(of: id, on: machine))
+                || world.register.catalog[id]?.resumption == nil
+            {
                 world.submit(.vacuum(threshold: 0, isAutomatic: false), id)
             }
             try world.run(for: 10 * second)
@@ -163,6 +177,13 @@ final class UnattendedCluster: @unchecked Sendable {
         try world.run(for: 5 * second)
         try requireHealth(of: ids, "the end of \(event)", within: Self.repairDelay + Self.workTime)
         try requireChanges(in: ids, 24, "after the end of \(event)")
+    }
+
+    /// Returns whether a change has met the machine's disk before its server noticed the failure.
+    private func hasFailedChange(of id: VolumeID, on machine: Machine) -> Bool {
+        world.oracle.operations.contains {
+            $0.volume == id && $0.failedOn.contains(machine.diskNumber)
+        }
     }
 
     /// Returns whether the other machines can hold all replicas and shards of a volume.
