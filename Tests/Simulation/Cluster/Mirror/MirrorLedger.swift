@@ -33,6 +33,8 @@ final class FileVersion: @unchecked Sendable {
     var writers: Set<String> = []
     /// Whether the primary has deleted a partial write of it, and its coordinator has then repeated it.
     var wasUndone = false
+    /// What the mirror has read on members that it had yet to reach, after copying it from another.
+    var missedAs: [FileVersion?] = []
 
     init(_ number: Int, _ file: FileID, isDelete: Bool, on site: SimulatedSite) {
         self.number = number
@@ -127,6 +129,18 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
         }
     }
 
+    /// Notes the uploads under way that the standby has already, but this replica has not.
+    func noteStates(of keys: [NeedleKey], in volume: Volume, on server: Server, of site: String) {
+        for file in files where file.volume == volume.id && keys.contains(file.key) {
+            for upload in histories[file] ?? []
+            where upload.site == site && !upload.hasEnded && upload.wasCopiedInTime
+                && !upload.writers.contains(server.name)
+            {
+                upload.missedAs.append(version(of: file.key, in: volume))
+            }
+        }
+    }
+
     func noteAbandoned(_ request: CopyRequest) {
         for file in request.files where file.expected == 0 {
             version(in: file.piece)?.isStray = true
@@ -176,6 +190,10 @@ final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
         else { return }
         // The standby may repeat both steps of the primary, and invariant 1 limits the time between them.
         if old.wasUndone, new == nil { return mirror.count("copies of undone writes") }
+        // The client's reply can overtake the copy of what a slower member had before the upload.
+        if old.missedAs.contains(where: { $0 === new }) {
+            return mirror.count("copies from before an upload")
+        }
         // The sites may have been equal without the file when its abandoned copy arrived.
         if old.isLost, old.isStray, !old.wasCopiedInTime {
             return mirror.count("late copies of lost files")

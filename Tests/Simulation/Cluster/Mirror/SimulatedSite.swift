@@ -219,6 +219,9 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
     func read(_ read: PeerRead, from server: PeerAddress) async throws(StepError) -> PeerReadReply {
         try await call(on: server, timeout: 300 * second) { [self] in
             let server = try service(server).server
+            if case .states(let keys) = read.query, let volume = server.volumes[read.volume] {
+                mirror.ledger.noteStates(of: keys, in: volume, on: server, of: name)
+            }
             var reply = try await server.host.read(read)
             plant?.rewrite(&reply, to: read, at: server)
             return reply
