@@ -160,6 +160,8 @@ final class History {
     var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.
     var beforeRebuild: [Int: Reading] = [:]
+    /// By machine: where a record begins whose size was damaged after its data, until the rebuild.
+    var damagedTwice: [Int: UInt64] = [:]
     /// Since when a member has refused every change over its token key.
     var refusedSince: Ticks?
     /// Changes and their messages that are under way.

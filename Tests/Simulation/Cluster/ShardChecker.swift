@@ -110,7 +110,9 @@ final class ShardChecker {
             excuseKeys(in: used, of: folder.volume, by: .shardsDeletedMeanwhile)
         }
         lost[folder.encoding] = world.now
-        world.losses.rereadBases(of: folder.volume, verifiedAt: retirement)
+        // The operator's delete also covers a member that is away, and so still has its replica.
+        let isDeleted = world.register.catalog[folder.volume]?.stage == .deleted
+        world.losses.rereadBases(of: folder.volume, verifiedAt: isDeleted ? nil : retirement)
     }
 
     // MARK: 9: a base in use is ready, and keeps its shards

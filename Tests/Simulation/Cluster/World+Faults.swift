@@ -321,6 +321,11 @@ extension World {
             - Record.footerLength(generation.data.version)
         let first = padding >= 4 ? 0 : RecordHeader.length - 4
         let place = isAnywhere ? pick(first...RecordHeader.length + 5) : RecordHeader.length + 4
+        // A tombstone's entry has the place of its file, whose record may be damaged already.
+        let isTwice =
+            entry.isDeleted && (RecordHeader.length - 4..<RecordHeader.length).contains(place)
+            && (try? generation.data.read(NeedleKey(key + 1), entry)) == nil
+        oracle.volumes[id]?.damagedTwice[server.machine.number] = isTwice ? entry.offset : nil
         file.inode.rot(
             at: Int(generation.data.thin?.localOffset(entry.offset) ?? entry.offset) + place)
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")

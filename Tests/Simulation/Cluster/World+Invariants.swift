@@ -321,6 +321,7 @@ extension World {
             let volume = server.volumes[id], let contents = server.contents(id)
         else { return }
         let end = volume.state.withLock { $0.end }
+        let damagedTwice = history.damagedTwice.removeValue(forKey: server.machine.number)
         coverage.count("checked rebuilds")
         for (key, content) in contents.enumerated() {
             guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
@@ -344,6 +345,12 @@ extension World {
                 before.tombstones.contains(key) || (before.offsets[key] ?? 0) >= end
             {
                 apply(.damagedTail, toKey: key, of: id)
+                continue
+            }
+            if let damagedTwice,
+                before.tombstones.contains(key) || (before.offsets[key] ?? 0) > damagedTwice
+            {
+                apply(.recordDamagedTwice, toKey: key, of: id)
                 continue
             }
             fail(

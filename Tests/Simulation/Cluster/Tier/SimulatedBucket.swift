@@ -13,7 +13,7 @@ final class SimulatedBucket {
     var uploads: [String: [UInt8]] = [:]
     var downloadedBytes = 0
     var uploadedBytes = 0
-    /// When the store last denied having objects of each encoding.
+    /// When the store last denied having objects of each encoding, or did not answer a read of one.
     var denials: [EncodingID: Ticks] = [:]
 
     var folders: [ObjectFolder] {
@@ -24,6 +24,12 @@ final class SimulatedBucket {
 
     func keys(in folder: ObjectFolder) -> [String] {
         objects.keys.filter { $0.hasPrefix(folder.prefix) }.sorted()
+    }
+
+    func noteDenial(of prefix: String, at time: Ticks) {
+        for folder in folders where prefix.hasPrefix(folder.prefix) {
+            denials[folder.encoding] = time
+        }
     }
 
     /// Returns a range of a base, or `nil` if one of its objects is gone.
@@ -66,9 +72,7 @@ struct BucketClient: ObjectStore {
 
     private func hides(_ prefix: String, _ bucket: SimulatedBucket) -> Bool {
         guard has(.hiddenObjects, bucket) else { return false }
-        for folder in bucket.folders where prefix.hasPrefix(folder.prefix) {
-            bucket.denials[folder.encoding] = world.now
-        }
+        bucket.noteDenial(of: prefix, at: world.now)
         return true
     }
 
@@ -102,7 +106,11 @@ struct BucketClient: ObjectStore {
     func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
         throws(ObjectError) -> ObjectFacts
     {
-        let bucket = try reach()
+        let bucket: SimulatedBucket
+        do { bucket = try reach() } catch {
+            world.tier?.bucket.noteDenial(of: key, at: world.now)
+            throw error
+        }
         if has(.refusedReads, bucket), world.plant != .listingAlone {
             throw ObjectError(.refused, "denied")
         }
