@@ -224,17 +224,16 @@ final class ModelCluster {
         {
             submit(.vacuum(threshold: threshold, isAutomatic: true), for: id)
         }
-        // The claims of ended jobs last for some seconds, and may hold back further ones.
         for _ in 0..<32 where runJobs() {
             now += UInt64(RoomClaims.reportDelay.components.seconds) + 1
         }
     }
 
-    /// Runs jobs side by side until none is left, and returns whether any has claimed space.
+    /// Runs jobs side by side until none is left, and returns whether more may follow seconds later.
     @discardableResult
     private func runJobs() -> Bool {
         var running = [ModelJob]()
-        var hasClaimed = false
+        var mayContinue = false
         watch.begin(in: self)
         while true {
             let (started, hasMore) = withScheduler { scheduler, map, conditions in
@@ -242,13 +241,17 @@ final class ModelCluster {
                 return (next.jobs, next.wakeAt <= conditions.now)
             }
             running += started.map { ModelJob($0, in: self) }
-            guard !running.isEmpty || hasMore else { return hasClaimed }
+            // Only the next patrol notices that a bucket's names have to follow its data.
+            mayContinue =
+                mayContinue || started.contains { volumes[$0.volume]?.users.bucket != nil }
+            guard !running.isEmpty || hasMore else { return mayContinue }
             var isStuck = !running.isEmpty
             for job in running where job.advanceToCopy() {
                 isStuck = false
                 watch.noteStep(of: job, among: running, in: self)
             }
-            hasClaimed = hasClaimed || running.contains(where: \.hasClaimed)
+            // The claims of ended jobs last for some seconds, and may hold back further ones.
+            mayContinue = mayContinue || running.contains(where: \.hasClaimed)
             running.removeAll(where: \.hasEnded)
             if isStuck { now += 1 }
         }
