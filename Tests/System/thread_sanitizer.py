@@ -23,9 +23,10 @@ from harness import fail, say
 
 BUILD = ROOT / ".build-tsan"
 REPORTS = BUILD / "reports"
-# These files prevent false reports where Swift's own libraries synchronize.
+# These files prevent false reports where Swift's own libraries or the module Locks synchronize.
 ANNOTATIONS = {source: BUILD / f"{source.stem}.o" for source in sorted((ROOT / "Tests/System/lib").glob("*_annotations.*"))}
-LINK = [word for output in ANNOTATIONS.values() for word in ("-Xlinker", output)]
+WRAPPED = [f"--wrap=__tsan_{name}" for name in ("atomic32_compare_exchange_val", "atomic32_exchange", "external_write")]
+LINK = [word for argument in (*ANNOTATIONS.values(), *WRAPPED) for word in ("-Xlinker", argument)]
 # These tests compute on one thread, so they cannot race, and each would take minutes here.
 SINGLE_THREADED = "/(randomBytesNeverCrash|randomReportsKeep|randomTopologiesHold|holdersAreKnownWhere|theDigestsAgreeExactly)"
 CLUSTERS = {
