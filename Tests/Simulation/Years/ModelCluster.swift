@@ -28,6 +28,8 @@ final class ModelCluster {
     private var configuration = MasterConfiguration(directory: "")
     private let start = ContinuousClock.now
     private var termStart: UInt64 = 0
+    /// When a job last ran on the data of a bucket.
+    private var lastBucketJob: UInt64?
     private var lastID: UInt64 = 0
     private var assigns: UInt64 = 0
 
@@ -224,16 +226,18 @@ final class ModelCluster {
         {
             submit(.vacuum(threshold: threshold, isAutomatic: true), for: id)
         }
-        for _ in 0..<32 where runJobs() {
+        // The claims of ended jobs last for some seconds, and may hold back further ones.
+        // A bucket's names follow its data only at the next patrol.
+        for _ in 0..<32 where runJobs() || lastBucketJob == now {
             now += UInt64(RoomClaims.reportDelay.components.seconds) + 1
         }
     }
 
-    /// Runs jobs side by side until none is left, and returns whether more may follow seconds later.
+    /// Runs jobs side by side until none is left, and returns whether any has claimed space.
     @discardableResult
     private func runJobs() -> Bool {
         var running = [ModelJob]()
-        var mayContinue = false
+        var hasClaimed = false
         watch.begin(in: self)
         while true {
             let (started, hasMore) = withScheduler { scheduler, map, conditions in
@@ -241,17 +245,16 @@ final class ModelCluster {
                 return (next.jobs, next.wakeAt <= conditions.now)
             }
             running += started.map { ModelJob($0, in: self) }
-            // Only the next patrol notices that a bucket's names have to follow its data.
-            mayContinue =
-                mayContinue || started.contains { volumes[$0.volume]?.users.bucket != nil }
-            guard !running.isEmpty || hasMore else { return mayContinue }
+            if running.contains(where: { volumes[$0.job.volume]?.users.bucket != nil }) {
+                lastBucketJob = now
+            }
+            guard !running.isEmpty || hasMore else { return hasClaimed }
             var isStuck = !running.isEmpty
             for job in running where job.advanceToCopy() {
                 isStuck = false
                 watch.noteStep(of: job, among: running, in: self)
             }
-            // The claims of ended jobs last for some seconds, and may hold back further ones.
-            mayContinue = mayContinue || running.contains(where: \.hasClaimed)
+            hasClaimed = hasClaimed || running.contains(where: \.hasClaimed)
             running.removeAll(where: \.hasEnded)
             if isStuck { now += 1 }
         }
