@@ -321,7 +321,7 @@ extension World {
             let volume = server.volumes[id], let contents = server.contents(id)
         else { return }
         let end = volume.state.withLock { $0.end }
-        let damagedTwice = history.damagedTwice.removeValue(forKey: server.machine.number)
+        let hiddenKeys = history.hiddenKeys.removeValue(forKey: server.machine.number) ?? []
         coverage.count("checked rebuilds")
         for (key, content) in contents.enumerated() {
             guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
@@ -347,9 +347,7 @@ extension World {
                 apply(.damagedTail, toKey: key, of: id)
                 continue
             }
-            if let damagedTwice,
-                before.tombstones.contains(key) || (before.offsets[key] ?? 0) > damagedTwice
-            {
+            if hiddenKeys.contains(key) {
                 apply(.recordDamagedTwice, toKey: key, of: id)
                 continue
             }
