@@ -138,6 +138,8 @@ def quota(lab, random):
     query, document = s3.upload("pics/parts", b"part")
     lab.run("collection set s3* -quota=1MB")
     lab.wait("the refusal", lambda: s3.expect("QuotaExceeded", "PUT", "pics/large", data))
+    # The quota is soft, so small uploads can pass for some seconds after a large one was refused.
+    lab.wait("the refusal of a small part", lambda: s3.expect("QuotaExceeded", "PUT", "pics/parts", b"more", query | {"partNumber": 2}))
     for options in {"body": data}, {"headers": {"x-amz-copy-source": "pics/large"}}, {"body": b"more", "query": query | {"partNumber": 2}}:
         check(s3.expect("QuotaExceeded", "PUT", "pics/parts", **options).status == 403, "clients would repeat the request")
     s3.expect(200, "POST", "pics/parts", document, query)
