@@ -23,8 +23,8 @@ enum ReplicaRemoval {
         }
         guard let own = volume.replica(on: node) else {
             let places = volume.replicas.map(\.node).joined(separator: ", ")
-            self = .unlisted(
-                absence: "volume \(volume.volume) is not on \(node.http), but on \(places)")
+            let others = places.isEmpty ? "" : ", but on \(places)"
+            self = .unlisted(absence: "volume \(volume.volume) is not on \(node.http)\(others)")
             return
         }
         let hasOthers = volume.replicas.contains { $0.isOpen && $0.node != own.node }

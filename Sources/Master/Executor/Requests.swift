@@ -94,8 +94,8 @@ extension MasterCore {
         guard failures.isEmpty else {
             throw PeerError(
                 .failed,
-                "collection \(name) was deleted except on \(failures.listed(8, separator: "; ")): "
-                    + "fix the error and delete it again")
+                "collection \(name) was not deleted everywhere: "
+                    + "\(failures.listed(8, separator: "; ")); fix the error and delete it again")
         }
         logger.info(
             "collection deleted", metadata: ["collection": "\(name)", "volumes": "\(ids.count)"])
