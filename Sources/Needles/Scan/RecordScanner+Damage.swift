@@ -67,6 +67,10 @@ extension RecordScanner {
                 record.isKeyInDoubt = footer.fault != nil
                 return record
             }
+            // The footer may be that of a later record, which the damaged one must not hide.
+            if try hasLaterRecord(endingAt: position + data.length(size: header.size)) {
+                return nil
+            }
             if footer.metaCRC == .own { return try verifiedWithData() ?? damaged(header, .metaCRC) }
             if let fault = footer.fault, fault.changedByte != nil {
                 return damaged(fault.corrected(header), .metaCRC)

@@ -129,18 +129,23 @@ struct RecordScanner {
 
     /// Moves past a file without verifying its data, if its size agrees with its other lengths.
     mutating func skipFile() throws(NeedleError) -> Bool {
-        guard let header = try header(at: position), header.isPlausible, header.size > 0,
+        guard let header = try header(at: position), try lengthsAgree(header) else { return false }
+        position += data.length(size: header.size)
+        return true
+    }
+
+    /// Returns whether the size of the record at `position` is the sum of its data and its fields.
+    private mutating func lengthsAgree(_ header: RecordHeader) throws(NeedleError) -> Bool {
+        guard header.isPlausible, header.size > 0,
             let (start, length) = try dataRange(position, header),
             data.length(size: header.size) <= end - position
         else { return false }
         let fields = start + length
         let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
         guard let index = try load(fields, count),
-            let bytes = buffer.getSlice(at: index, length: count),
-            FieldLayout(bytes.readableBytesSpan)?.length == count
+            let bytes = buffer.getSlice(at: index, length: count)
         else { return false }
-        position += data.length(size: header.size)
-        return true
+        return FieldLayout(bytes.readableBytesSpan)?.length == count
     }
 
     /// Clears the list of torn records, and returns those whose headers end at or before `offset`.
@@ -195,10 +200,16 @@ struct RecordScanner {
     /// Returns whether a changed size of the record at `position` only happens to lead to `offset`.
     ///
     /// The content of a stored file cannot end there, because the file's own footer follows it.
-    private mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
-        guard let damaged = try header(at: position), try dataRange(position, damaged) == nil
+    mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
+        // Version 1 has no second length, and a size of 0 leaves no room for another record.
+        guard version >= 2, let damaged = try header(at: position), damaged.size > 0
         else { return false }
-        for start in stride(from: position + 8, to: offset, by: 8) {
+        var first = position + 8
+        // Data of a confirmed length needs no search, but a field may have grown with the size.
+        if try lengthsAgree(damaged), let (start, length) = try dataRange(position, damaged) {
+            first = position + (start + length - position) / 8 * 8
+        }
+        for start in stride(from: first, to: offset, by: 8) {
             guard let header = try header(at: start), header.isPlausible,
                 start + data.length(size: header.size) == offset,
                 case .record(let record) = try examine(start)

@@ -22,7 +22,6 @@ enum Excuse: String, CaseIterable {
     case adoption = "Adoption"
     case foreignFile = "Foreign file"
     case damagedTail = "Damaged tail"
-    case recordDamagedTwice = "Record damaged twice"
     case failedChange = "Failed change"
     case lostJournal = "Lost journal"
     case damagedShards = "Damaged shards"
@@ -44,8 +43,9 @@ enum Excuse: String, CaseIterable {
         case .foreignFile, .mergeByClocks: 0.04
         case .damageBesideFailedWrite, .faultAfterVerification, .unfinishedCopy: 0.025
         case .changeWithoutEpoch, .misdatedVersion, .unidentifiedDamage: 0.01
-        case .damagedTail, .deniedObject, .failedChange, .lostRange, .recordDamagedTwice,
-            .removedMember, .restoredCatalog, .shardsDeletedMeanwhile:
+        case .damagedTail, .deniedObject, .failedChange, .lostRange, .removedMember,
+            .restoredCatalog,
+            .shardsDeletedMeanwhile:
             0.003
         // No simulated tool tails a volume.
         case .staleTail: 0

@@ -160,8 +160,6 @@ final class History {
     var hasGarbledKey = false
     /// By machine: what its replica had before it was damaged and lost its index.
     var beforeRebuild: [Int: Reading] = [:]
-    /// By machine: the keys that the wrong size of a record that is damaged twice hides from a rebuild.
-    var hiddenKeys: [Int: Set<Int>] = [:]
     /// Since when a member has refused every change over its token key.
     var refusedSince: Ticks?
     /// Changes and their messages that are under way.

@@ -301,19 +301,6 @@ extension World {
         return true
     }
 
-    /// Returns the keys of the records that a damaged size skips, if it ends where one of them ends.
-    private func keysHidden(by entry: IndexEntry, in data: DataFile) -> Set<Int> {
-        guard let damaged = try? data.header(at: entry.offset) else { return [] }
-        let end = entry.offset + data.length(size: damaged.size)
-        var offset = entry.offset + data.length(size: entry.size)
-        var keys = Set<Int>()
-        while offset < end, let header = try? data.header(at: offset) {
-            keys.insert(Int(clamping: header.id) - 1)
-            offset += data.length(size: header.size)
-        }
-        return offset == end ? keys : []
-    }
-
     /// Changes a byte of a key's newest record: in its data, or anywhere.
     func damage(_ id: VolumeID, on server: Server, isAnywhere: Bool) -> Bool {
         if let buckets { return buckets.checker.damage(id, on: server) }
@@ -334,14 +321,8 @@ extension World {
             - Record.footerLength(generation.data.version)
         let first = padding >= 4 ? 0 : RecordHeader.length - 4
         let place = isAnywhere ? pick(first...RecordHeader.length + 5) : RecordHeader.length + 4
-        // A tombstone's entry has the place of its file, whose record may be damaged already.
-        let isTwice =
-            entry.isDeleted && (RecordHeader.length - 4..<RecordHeader.length).contains(place)
-            && (try? generation.data.read(NeedleKey(key + 1), entry)) == nil
         file.inode.rot(
             at: Int(generation.data.thin?.localOffset(entry.offset) ?? entry.offset) + place)
-        oracle.volumes[id]?.hiddenKeys[server.machine.number] =
-            isTwice ? keysHidden(by: entry, in: generation.data) : nil
         tell("byte \(place) of key \(key), \(contents[key]), is damaged")
         server.readings[id] = nil
         losses.noteFault(of: id, on: server.machine)

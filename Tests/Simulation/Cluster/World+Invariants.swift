@@ -321,7 +321,6 @@ extension World {
             let volume = server.volumes[id], let contents = server.contents(id)
         else { return }
         let end = volume.state.withLock { $0.end }
-        let hiddenKeys = history.hiddenKeys.removeValue(forKey: server.machine.number) ?? []
         coverage.count("checked rebuilds")
         for (key, content) in contents.enumerated() {
             guard plant == .gap || !volume.mayBeOutdated(NeedleKey(key + 1)), content != .damaged,
@@ -345,10 +344,6 @@ extension World {
                 before.tombstones.contains(key) || (before.offsets[key] ?? 0) >= end
             {
                 apply(.damagedTail, toKey: key, of: id)
-                continue
-            }
-            if hiddenKeys.contains(key) {
-                apply(.recordDamagedTwice, toKey: key, of: id)
                 continue
             }
             fail(
