@@ -129,23 +129,18 @@ struct RecordScanner {
 
     /// Moves past a file without verifying its data, if its size agrees with its other lengths.
     mutating func skipFile() throws(NeedleError) -> Bool {
-        guard let header = try header(at: position), try lengthsAgree(header) else { return false }
-        position += data.length(size: header.size)
-        return true
-    }
-
-    /// Returns whether the size of the record at `position` is the sum of its data and its fields.
-    private mutating func lengthsAgree(_ header: RecordHeader) throws(NeedleError) -> Bool {
-        guard header.isPlausible, header.size > 0,
+        guard let header = try header(at: position), header.isPlausible, header.size > 0,
             let (start, length) = try dataRange(position, header),
             data.length(size: header.size) <= end - position
         else { return false }
         let fields = start + length
         let count = Int(position + UInt64(RecordHeader.length) + UInt64(header.size) - fields)
         guard let index = try load(fields, count),
-            let bytes = buffer.getSlice(at: index, length: count)
+            let bytes = buffer.getSlice(at: index, length: count),
+            FieldLayout(bytes.readableBytesSpan)?.length == count
         else { return false }
-        return FieldLayout(bytes.readableBytesSpan)?.length == count
+        position += data.length(size: header.size)
+        return true
     }
 
     /// Clears the list of torn records, and returns those whose headers end at or before `offset`.
@@ -190,7 +185,10 @@ struct RecordScanner {
     private mutating func likelyEnds() throws(NeedleError) -> [UInt64] {
         guard let header = try header(at: position) else { return [] }
         var ends: [UInt64] = []
-        if header.isPlausible { ends.append(position + data.length(size: header.size)) }
+        if header.isPlausible {
+            let size = try sizeByLaterRecords(header) ?? header.size
+            ends.append(position + data.length(size: size))
+        }
         if let size = try sizeByChecksum(at: position) {
             ends.insert(position + data.length(size: size), at: 0)
         }
@@ -200,26 +198,25 @@ struct RecordScanner {
     /// Returns whether a changed size of the record at `position` only happens to lead to `offset`.
     ///
     /// The content of a stored file cannot end there, because the file's own footer follows it.
-    mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
-        // Version 1 has no second length, and a size of 0 leaves no room for another record.
-        guard version >= 2, let damaged = try header(at: position), damaged.size > 0
+    private mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
+        guard let damaged = try header(at: position), try dataRange(position, damaged) == nil
         else { return false }
-        var first = position + 8
-        // Data of a confirmed length needs no search, but a field may have grown with the size.
-        if try lengthsAgree(damaged), let (start, length) = try dataRange(position, damaged) {
-            first = position + (start + length - position) / 8 * 8
-        }
-        for start in stride(from: first, to: offset, by: 8) {
+        for start in stride(from: position + 8, to: offset, by: 8) {
             guard let header = try header(at: start), header.isPlausible,
-                start + data.length(size: header.size) == offset,
-                case .record(let record) = try examine(start)
+                start + data.length(size: header.size) == offset
             else { continue }
-            // Zeros at the end of a file's data, with the file's footer, look like a delete.
-            if header.size > 0 || (record.checksum == 0 && isPossible(record.appendedAt)) {
-                return true
-            }
+            if try isLaterRecord(at: start) { return true }
         }
         return false
+    }
+
+    /// Returns whether an intact record begins at an offset that a damaged size covers.
+    mutating func isLaterRecord(at offset: UInt64) throws(NeedleError) -> Bool {
+        guard case .record(let record) = try examine(offset) else { return false }
+        if record.header.size > 0 { return true }
+        // Zeros at the end of a file's data, with the file's footer, look like a delete. SeaweedFS
+        // may store the deleted file's checksum in a tombstone, so only its padding tells them apart.
+        return isPossible(record.appendedAt) && (record.checksum == 0 || record.metaCRC == .foreign)
     }
 
     private mutating func plausible(
@@ -311,6 +308,12 @@ struct RecordScanner {
         {
             return .damage(reason: "size 0 in a record with data")
         }
+        // A later record can have the same checksum: a duplicate, or SeaweedFS's tombstone of this one.
+        if footer.hasUnexplainedBytes, let size = try sizeByChecksum(at: offset),
+            size != header.size
+        {
+            return .damage(reason: "size \(header.size) in a record of size \(size)")
+        }
         return .record(
             ScannedRecord(
                 offset: offset, header: header, length: length, checksum: footer.checksum,
@@ -364,6 +367,8 @@ struct RecordScanner {
         var isDelete: Bool
         var fault: MetaCRCFault?
         var hasZeroPadding: Bool
+        /// Whether the size covers more than the data and its fields, and no metadata CRC confirms it.
+        var hasUnexplainedBytes: Bool
         var lifetime: Lifetime?
 
         /// Returns whether the record shows signs of a torn write; they are conclusive only if weed
@@ -445,12 +450,12 @@ struct RecordScanner {
             }
             fault = faults.first { $0.isOneByte } ?? faults.first
         }
+        let fieldBytes = window.buffer.readableBytesSpan.extracting(index..<index + fields)
         return Footer(
             checksum: checksum, time: time, metaCRC: isOwn ? .own : isForeign ? .foreign : .broken,
             isDelete: isDelete, fault: fault, hasZeroPadding: stored.begins(with: 0),
-            lifetime: Lifetime(
-                fields: window.buffer.readableBytesSpan.extracting(index..<index + fields),
-                appendedAt: time))
+            hasUnexplainedBytes: !isOwn && FieldLayout(fieldBytes)?.length ?? fields < fields,
+            lifetime: Lifetime(fields: fieldBytes, appendedAt: time))
     }
 
     /// The up to eight bytes that end a record.

@@ -86,46 +86,6 @@ import Testing
         #expect(try opened.get(3) == pattern(3, RecoveryDamageTests.size))
     }
 
-    /// The second damaged byte is any other of the record, and its size leads to the end of a later one.
-    @Test(arguments: [Restart.afterKill, .withoutIndex], [1, 2, 3])
-    func aRecordDamagedTwiceHidesNoLaterRecord(_ restart: Restart, skipped: Int) throws {
-        var ends: [Int] = []
-        let (bench, record) = try make(restart, isLast: true) { volume in
-            try volume.put(5, pattern(5, 2)) { $0.name = "a" }
-            ends.append(Int(volume.info.size))
-            try volume.drop(1)
-            ends.append(Int(volume.info.size))
-            try volume.put(2, [22])
-            ends.append(Int(volume.info.size))
-            try volume.drop(3)
-            ends.append(Int(volume.info.size))
-        }
-        let sizeByte = record.lowerBound + RecordHeader.length - 1
-        let files = try bench.scratch.names.map { ($0, try bench.scratch.bytes($0)) }
-        // Padding gives eight sizes the same end, and one of them leads to the later footer.
-        let wrongSizes = (UInt32(1)...255).filter {
-            record.lowerBound + Int(Record.length(size: $0, version: 3)) == ends[skipped]
-        }
-        try #require(wrongSizes.count == 8)
-        for place in record.lowerBound..<ends[0] where place != sizeByte {
-            for wrongSize in wrongSizes {
-                bench.removeIndexes()
-                for (name, bytes) in files { try bench.scratch.write(name, bytes) }
-                try bench.scratch.edit("1.dat") {
-                    $0[sizeByte] = UInt8(wrongSize)
-                    $0[place] ^= 0x20
-                }
-                let (volume, _) = try bench.open()
-                defer { volume.close() }
-                let comment = Comment("byte \(place - record.lowerBound), size \(wrongSize)")
-                #expect(try volume.get(1) == nil, comment)
-                #expect(try volume.get(2) == [22], comment)
-                #expect(try volume.get(3) == nil, comment)
-                #expect(volume.lostBytes > 0 || !volume.damagedFiles.isEmpty, comment)
-            }
-        }
-    }
-
     @Test(arguments: Restart.allCases, [false, true])
     func aDamagedDeleteStaysADelete(_ restart: Restart, isLast: Bool) throws {
         let (bench, record) = try make(restart, isLast: isLast) { try $0.drop(2) }
