@@ -219,7 +219,15 @@ def lost_masters(lab, random):
                   {"/var/lib/weed": str(lab.masters[0].directory), "/disk1/weed": str(lab.servers[0].directory), "10.0.0.1:9333": lab.masters[0].address})
         for master in lab.masters:
             master.start(), lab.leader()
-        lab.await_servers(), objects.await_changes()
+        lab.await_servers()
+
+        def settle():
+            """A change that was under way can have reached only one replica."""
+            if "replicas that differ" in (status := lab.run("status", code=None)):
+                follow(lab, next(command for command in printed_commands(status) if "merge -yes" in command))
+            return objects.acknowledged >= goal and lab.run("status")
+        goal = objects.acknowledged + 10
+        lab.wait("changes in a healthy cluster", settle)
     lab.check_bucket()
     s3.expect(200, "POST", "photos/open", document, query)
     objects.contents["open"] = {b"begun before the loss"}

@@ -185,8 +185,11 @@ def steps(lab, random):
 def clients(lab, random):
     if missing := [name for name in ("restic", "rclone") if not shutil.which(name)]:
         return skip("restic and rclone on encoded and tiered buckets", f"{' and '.join(missing)} is not on the PATH")
-    lab.begin(servers=3).put("backups")
-    gateways = [lab.nodes[-1], lab.gateway()]
+    # The clients can delete enough of a volume to delay its next step for a day.
+    lab.start(3, flags=["-defaultReplication=001", "-vacuumDelaySeconds=0"])
+    gateways = [lab.gateway(), lab.gateway()]
+    for bucket in "pics", "backups":
+        S3(gateways[0].port).put(bucket)
     (tree := lab.base / "tree").mkdir()
     variables = os.environ | AWS_VARIABLES | {"RESTIC_PASSWORD": "password", "RCLONE_CONFIG": str(lab.base / "rclone.conf")}
     variables.pop("AWS_CA_BUNDLE", None)
