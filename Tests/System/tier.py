@@ -85,7 +85,8 @@ def filled(files, replication="000", large=0):
     (volume,) = files.cluster.grow("pics", "-count=1", f"-replication={replication}")
     # The load replaces every tenth file, and the large one must not be among them.
     files.fill(volume, 31)
-    files.delete_some(0.1)
+    # An earlier volume must keep its large file.
+    files.delete_some(0.1, volume)
     files.fill(volume, min(large, 1), large)
     return volume
 

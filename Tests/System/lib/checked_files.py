@@ -148,8 +148,8 @@ class Files:
     def live(self) -> list[str]:
         return [fid for fid, contents in self.contents.items() if DELETED not in contents]
 
-    def delete_some(self, share: float) -> list[str]:
-        live = self.live()
+    def delete_some(self, share: float, volume: int | None = None) -> list[str]:
+        live = [fid for fid in self.live() if volume is None or fid.startswith(f"{volume},")]
         chosen = self.random.sample(live, max(1, int(len(live) * share)))
         in_parallel(lambda fid: self.change(fid, None), chosen)
         return chosen
