@@ -40,7 +40,8 @@ private final class Bench: Sendable {
 
     /// Submits a source that tells the fake worker what to do; "lost" cannot be read.
     func submit(
-        _ word: String, checksum: UInt32? = nil, isChunked: Bool = false, length: UInt64 = 4
+        _ word: String, checksum: UInt32? = nil, isChunked: Bool = false, length: UInt64 = 4,
+        caller: ImageCaller = ImageCaller()
     ) throws -> AsyncStream<ImageOutcome> {
         let source = ImageSource(name: word, length: length) { [recorder] _, deliver in
             recorder.reads.add(1, ordering: .relaxed)
@@ -55,7 +56,9 @@ private final class Bench: Sendable {
             ImageVersion(file: file, checksum: $0, writtenAt: 0, isChunked: isChunked)
         }
         let (stream, outcomes) = AsyncStream.makeStream(of: ImageOutcome.self)
-        processor.submit(.fixOrientation, source: source, version: version) { outcomes.yield($0) }
+        processor.submit(.fixOrientation, source: source, version: version, for: caller) {
+            outcomes.yield($0)
+        }
         return stream
     }
 
@@ -138,6 +141,19 @@ extension AsyncStream<ImageOutcome> {
         let bench = Bench { $0.sourceTimeout = .milliseconds(10) }
         bench.hold()
         #expect(try await bench.run("same") == "busy")
+    }
+
+    @Test("a queued task is dropped once its caller has left, but one that starts at once is not")
+    func abandonment() async throws {
+        let bench = Bench()
+        bench.hold()
+        let gone = ImageCaller { true }
+        let streams = try [gone, gone, ImageCaller()].map { try bench.submit("same", caller: $0) }
+        bench.release()
+        var labels: [String] = []
+        for stream in streams { labels.append(await stream.label) }
+        #expect(labels == ["unchanged", "busy", "unchanged"])
+        #expect(bench.reads == 2)
     }
 
     @Test("a worker that ends or breaks the protocol is replaced", arguments: ["exit", "lies"])

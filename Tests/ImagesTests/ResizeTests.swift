@@ -50,6 +50,22 @@ import Testing
         #expect((text ?? "stored") == expected)
     }
 
+    @Test(
+        "a request that may not enlarge keeps its shape within a source of 600 x 450",
+        arguments: [
+            ("width=599&height=13000", "20 x 450"), ("width=900&height=10", "600 x 6"),
+            ("width=500&height=500", "450 x 450"), ("width=90&height=30", "90 x 30"),
+            ("crop_x2=200&crop_y2=100&width=150&height=300", "50 x 100"),
+            ("width=1&height=2000000000", "1 x 450"),
+        ])
+    func withoutEnlarging(query: String, expected: String) throws {
+        var resize = try #require(parse(query))
+        resize.mayEnlarge = false
+        let request = WorkerRequest(task: .resize(resize, .png), length: 1)
+        #expect(WorkerRequest(request.encoded) == request)
+        #expect(resize.plan(for: ImageSize(width: 600, height: 450))?.size.description == expected)
+    }
+
     @Test("the largest numbers do not overflow")
     func extremes() throws {
         let most = Int(Int32.max)

@@ -16,11 +16,13 @@ struct ImageLimits: Sendable {
     var workerTimeout = Duration.seconds(10)
     /// How long reading a source may take.
     var sourceTimeout = Duration.seconds(30)
-    /// The maximum number of tasks waiting for a worker.
+    /// The maximum number of one caller's tasks that wait for a worker.
     var queuedTasks = 128
+    /// The same for all callers of one group.
+    var queuedTasksOfGroup = 512
     /// How long a task may wait for a worker.
     var queueTimeout = Duration.seconds(15)
-    /// The maximum number of requests that share one task.
+    /// The maximum number of requests of one group that share one task.
     var mergedRequests = 1024
     var cacheBytes = 64 << 20
     /// How long cached information that may become outdated is kept.

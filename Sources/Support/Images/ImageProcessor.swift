@@ -11,27 +11,22 @@ package final class ImageProcessor: Sendable {
     package typealias Completion = @Sendable (ImageOutcome) -> Void
 
     private struct Job {
-        let id: UInt64
         let task: ImageTask
         let source: ImageSource
         let key: ImageCache.Key?
-        /// Removes the job from the queue at the queue timeout.
-        var timer: Task<Void, any Error>?
     }
 
     private struct State {
         var cache: ImageCache
-        var queue: [Job] = []
-        var running = 0
+        var queue: ImageQueue<Job>
         var lastID: UInt64 = 0
-        /// The completion handlers of each queued or running job.
-        var waiters: [UInt64: [Completion]] = [:]
         var jobsByKey: [ImageCache.Key: UInt64] = [:]
+        /// The tasks that remove each queued job at the queue timeout.
+        var timers: [UInt64: Task<Void, any Error>] = [:]
         var cacheHits: UInt64 = 0
     }
 
     private let state: Mutex<State>
-    private let workerCount: Int
     private let workers: Workers
     private let limits: ImageLimits
     private let outcomes: ImageOutcomeLog
@@ -40,15 +35,21 @@ package final class ImageProcessor: Sendable {
     ///
     /// The executable must call ``ImageWorker/run()`` when its argument is
     /// ``ImageWorker/argument``.
-    package convenience init(workers: Int, logger: Logger) {
+    ///
+    /// With `limitsLiveResults`, no task starts while slow downloads hold too many large results. A
+    /// server that charges each result to its caller turns that off, since it stops all callers.
+    package convenience init(workers: Int, limitsLiveResults: Bool = true, logger: Logger) {
+        var limits = ImageLimits()
+        if !limitsLiveResults { limits.liveResultBytes = .max }
         // /proc/self/exe still refers to this binary after a package upgrade replaces the file.
-        self.init(
-            workers: workers, program: "/proc/self/exe", limits: ImageLimits(), logger: logger)
+        self.init(workers: workers, program: "/proc/self/exe", limits: limits, logger: logger)
     }
 
     init(workers count: Int, program: String, limits: ImageLimits, logger: Logger) {
-        state = Mutex(State(cache: ImageCache(capacity: limits.cacheBytes)))
-        workerCount = count
+        state = Mutex(
+            State(
+                cache: ImageCache(capacity: limits.cacheBytes),
+                queue: ImageQueue(workers: count, limits: limits)))
         workers = Workers(count: count, program: program, limits: limits)
         self.limits = limits
         outcomes = ImageOutcomeLog(logger)
@@ -58,9 +59,10 @@ package final class ImageProcessor: Sendable {
     ///
     /// `version` identifies the source's content. If it is given, equal tasks share one run, and
     /// the outcome is cached. The caller must have checked that the file exists and that the client
-    /// may read it.
+    /// may read it. A task that has to wait ends as ``ImageOutcome/busy`` once its callers have left.
     package func submit(
-        _ task: ImageTask, source: ImageSource, version: ImageVersion?, then: @escaping Completion
+        _ task: ImageTask, source: ImageSource, version: ImageVersion?,
+        for caller: ImageCaller = ImageCaller(), then: @escaping Completion
     ) {
         let complete: Completion = { [outcomes] outcome in
             outcomes.record(outcome, of: source.name)
@@ -73,55 +75,48 @@ package final class ImageProcessor: Sendable {
                 return cached
             }
             if let key, let id = state.jobsByKey[key] {
-                guard state.waiters[id, default: []].count < limits.mergedRequests else {
-                    return .busy
+                guard state.queue.join(id, as: (caller, complete)) else { return .busy }
+            } else {
+                if let failure = workers.missingLibrary { return .failed(failure) }
+                state.lastID += 1
+                let id = state.lastID
+                let job = Job(task: task, source: source, key: key)
+                guard state.queue.add(job, as: id, for: (caller, complete)) else { return .busy }
+                if let key { state.jobsByKey[key] = id }
+                state.timers[id] = Task {
+                    try await Task.sleep(for: limits.queueTimeout)
+                    drop([id])
                 }
-                state.waiters[id]?.append(complete)
-                return nil
             }
-            if let failure = workers.missingLibrary { return .failed(failure) }
-            guard state.queue.count < limits.queuedTasks else { return .busy }
-            state.lastID += 1
-            let job = Job(id: state.lastID, task: task, source: source, key: key)
-            state.waiters[job.id] = [complete]
-            if let key { state.jobsByKey[key] = job.id }
-            startOrQueue(job, &state)
+            startJobs(&state)
             return nil
         }
         if let immediate { complete(immediate) }
     }
 
-    private func startOrQueue(_ job: Job, _ state: inout State) {
-        guard state.running == workerCount else {
-            state.running += 1
-            Task { await runQueue(beginningWith: job) }
-            return
-        }
-        var queued = job
-        queued.timer = Task { [id = job.id] in
-            try await Task.sleep(for: limits.queueTimeout)
-            let late = self.state.withLock { state in
-                state.queue.firstIndex { $0.id == id }.map { state.queue.remove(at: $0) }
-            }
-            if let late { finish(late, .busy) }
-        }
-        state.queue.append(queued)
-    }
-
-    private func runQueue(beginningWith first: Job) async {
-        var next: Job? = first
-        while let job = next {
-            job.timer?.cancel()
-            finish(job, await workers.run(job.task, on: job.source))
-            next = state.withLock { state in
-                guard state.queue.isEmpty else { return state.queue.removeFirst() }
-                state.running -= 1
-                return nil
-            }
+    /// Gives each free worker the job whose turn it is.
+    private func startJobs(_ state: inout State) {
+        while let (id, job) = state.queue.start() {
+            state.timers.removeValue(forKey: id)?.cancel()
+            Task { finish(id, job, await workers.run(job.task, on: job.source)) }
         }
     }
 
-    private func finish(_ job: Job, _ outcome: ImageOutcome) {
+    /// Ends those of the jobs that are still queued.
+    private func drop(_ ids: [UInt64]) {
+        for id in ids {
+            let waiters = state.withLock { state -> [ImageQueue<Job>.Waiter] in
+                guard let (job, waiters) = state.queue.drop(id) else { return [] }
+                state.timers.removeValue(forKey: id)?.cancel()
+                if let key = job.key { state.jobsByKey[key] = nil }
+                return waiters
+            }
+            for waiter in waiters { waiter.complete(.busy) }
+        }
+    }
+
+    private func finish(_ id: UInt64, _ job: Job, _ outcome: ImageOutcome) {
+        drop(state.withLock { $0.queue.abandoned })
         let waiters = state.withLock { state in
             if let key = job.key {
                 state.jobsByKey[key] = nil
@@ -134,27 +129,29 @@ package final class ImageProcessor: Sendable {
                 case .failed, .unreadable, .busy: break
                 }
             }
-            return state.waiters.removeValue(forKey: job.id) ?? []
+            defer { startJobs(&state) }
+            return state.queue.finish(id)
         }
-        for waiter in waiters { waiter(outcome) }
+        for waiter in waiters { waiter.complete(outcome) }
     }
 
-    package func write(to text: inout MetricsText) {
+    /// Writes the metrics, whose names begin with `prefix` because a process can have two processors.
+    package func write(to text: inout MetricsText, prefix: String = "weed_image") {
         let (hits, bytes, queued, running) = state.withLock {
-            ($0.cacheHits, $0.cache.bytes, $0.queue.count, $0.running)
+            ($0.cacheHits, $0.cache.bytes, $0.queue.queuedCount, $0.queue.runningCount)
         }
-        text.counter("weed_image_requests_total", "Requests to change an image, by result.") {
+        text.counter(prefix + "_requests_total", "Requests to change an image, by result.") {
             $0.add(outcomes.counts)
         }
-        text.counter("weed_image_cache_hits_total", "Image requests answered from the cache.") {
+        text.counter(prefix + "_cache_hits_total", "Image requests answered from the cache.") {
             $0.add(hits)
         }
-        text.gauge("weed_image_cache_bytes", "Size of the image cache.") { $0.add(bytes) }
-        text.gauge("weed_image_tasks", "Image tasks that are running or wait for a worker.") {
+        text.gauge(prefix + "_cache_bytes", "Size of the image cache.") { $0.add(bytes) }
+        text.gauge(prefix + "_tasks", "Image tasks that are running or wait for a worker.") {
             $0.add(["state": "running"], running)
             $0.add(["state": "queued"], queued)
         }
-        text.histogram("weed_image_seconds", "Duration of image tasks, without queueing.") {
+        text.histogram(prefix + "_seconds", "Duration of image tasks, without queueing.") {
             $0.add(workers.durations.value)
         }
     }

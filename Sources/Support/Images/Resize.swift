@@ -37,6 +37,8 @@ package struct Resize: Hashable, Sendable {
     var mode = Mode.standard
     /// The requested crop region, or an invalid region if there is none.
     var crop = Region()
+    /// Whether the result may be wider or higher than the image; if not, the box shrinks to fit.
+    package var mayEnlarge = true
 
     /// Returns the plan for an image, or `nil` if it needs no change.
     ///
@@ -61,6 +63,7 @@ package struct Resize: Hashable, Sendable {
         } else {
             plan.size.width = box.height * from.width / from.height
         }
+        if !mayEnlarge { plan.size = plan.size.shrunk(toFit: from) }
         plan.size = ImageSize(width: max(1, plan.size.width), height: max(1, plan.size.height))
         return plan
     }
@@ -102,4 +105,12 @@ struct ImageSize: Equatable, CustomStringConvertible {
 
     var pixels: Int { width * height }
     var description: String { "\(width) x \(height)" }
+
+    /// Returns the largest size of the same shape that exceeds neither this one nor `limit`.
+    func shrunk(toFit limit: ImageSize) -> ImageSize {
+        guard width > limit.width || height > limit.height else { return self }
+        return width * limit.height > height * limit.width
+            ? ImageSize(width: limit.width, height: height * limit.width / width)
+            : ImageSize(width: width * limit.height / height, height: limit.height)
+    }
 }

@@ -8,6 +8,10 @@ import Bytes
 struct WorkerRequest: Equatable, Sendable {
     private static let fieldCount = 9
     static let size = fieldCount * 4
+    /// The bit of the mode's field that forbids enlarging.
+    ///
+    /// A field of its own would change the ETags of all resized images, which cover this message.
+    private static let noEnlarging: Int32 = 1 << 8
 
     let task: ImageTask
     let length: Int
@@ -20,9 +24,10 @@ struct WorkerRequest: Equatable, Sendable {
             resize = wanted
         }
         let crop = resize.crop
+        let mode = resize.mode.rawValue | (resize.mayEnlarge ? 0 : Self.noEnlarging)
         var bytes = ByteBuffer(capacity: WorkerRequest.size)
         for field in [
-            Int32(length), format, resize.width, resize.height, resize.mode.rawValue, crop.x1,
+            Int32(length), format, resize.width, resize.height, mode, crop.x1,
             crop.y1, crop.x2, crop.y2,
         ] { bytes.writeInteger(field) }
         return bytes
@@ -35,10 +40,11 @@ extension WorkerRequest {
         let fields = (0..<WorkerRequest.fieldCount).compactMap { _ -> Int32? in bytes.readInteger()
         }
         guard fields.count == WorkerRequest.fieldCount, fields[0] >= 0,
-            let mode = Resize.Mode(rawValue: fields[4])
+            let mode = Resize.Mode(rawValue: fields[4] & ~Self.noEnlarging)
         else { return nil }
         let crop = Resize.Region(x1: fields[5], y1: fields[6], x2: fields[7], y2: fields[8])
-        let resize = Resize(width: fields[2], height: fields[3], mode: mode, crop: crop)
+        var resize = Resize(width: fields[2], height: fields[3], mode: mode, crop: crop)
+        resize.mayEnlarge = fields[4] & Self.noEnlarging == 0
         task = ImageFormat(rawValue: fields[1]).map { .resize(resize, $0) } ?? .fixOrientation
         length = Int(fields[0])
     }

@@ -102,8 +102,9 @@ extension ReadJob {
             case .busy: send(.unavailable)
             }
         }
+        let caller = ImageCaller { [inputEnd = exchange.inputEnd] in inputEnd.isReached }
         context.images?.submit(
-            .resize(resize, format), source: bytes, version: version, then: finish)
+            .resize(resize, format), source: bytes, version: version, for: caller, then: finish)
     }
 
     private func respond(_ needle: StoredNeedle, _ resized: ResizedImage) {
