@@ -12,6 +12,8 @@ final class AccessRecorder {
         /// The request, or `nil` if its head was invalid.
         var request: HTTPRequest?
         var user: String?
+        /// The S3 object as `/bucket/name`, if the path does not name it.
+        var object: [UInt8]?
         let start = Stopwatch()
     }
 
@@ -34,17 +36,37 @@ final class AccessRecorder {
 
     /// Adds the line of a request; `isComplete` says whether the whole response was sent or queued.
     func add(_ entry: Entry, of connection: ConnectionHandler, isComplete: Bool) {
+        add(entry, from: connection.loggedClient) { line in
+            let (seconds, rest) = (entry.start.nanoseconds / 1000).quotientAndRemainder(
+                dividingBy: 1_000_000)
+            line.write(#"","status":"#, UInt64(clamping: connection.status))
+            line.write(#","bytes":"#, connection.responseBytes)
+            line.write(#","received":"#, connection.bodyReceived)
+            line.write(#","seconds":"#, seconds)
+            line.write(byte: UInt8(ascii: "."))
+            line.write(rest, digits: 6)
+            if !isComplete { line.write(#","aborted":true"#) }
+        }
+    }
+
+    /// Adds a line for one of the objects that a request has named in its body.
+    func add(part entry: Entry, from client: ByteBuffer, status: Int) {
+        add(entry, from: client) { line in
+            line.write(#"","status":"#, UInt64(clamping: status))
+            line.write(#","batch":true"#)
+        }
+    }
+
+    @inline(__always)
+    private func add(_ entry: Entry, from client: ByteBuffer, outcome: (inout LineWriter) -> Void) {
         let (now, fraction) = (WallClock.nanoseconds / 1_000_000).quotientAndRemainder(
             dividingBy: 1000)
         if now != second { open(now) }
-        let (seconds, rest) = (entry.start.nanoseconds / 1000).quotientAndRemainder(
-            dividingBy: 1_000_000)
         let opening = opening
-        let client = connection.loggedClient
         let size =
             Self.fixedBytes + opening.readableBytes + client.readableBytes
             + (entry.request?.layout.methodRange.count ?? 0) + 3
-            * (Self.pathLimit + (entry.user?.utf8.count ?? 0))
+            * (Self.pathLimit + (entry.user?.utf8.count ?? 0) + (entry.object?.count ?? 0))
         unsafe lines.writeWithUnsafeMutableBytes(minimumWritableBytes: size) { memory in
             var line = unsafe LineWriter(memory)
             line.write(opening.readableBytesUInt8Span)
@@ -60,17 +82,15 @@ final class AccessRecorder {
             } else {
                 line.write(#"","path":""#)
             }
+            if let object = entry.object {
+                line.write(#"","object":""#)
+                line.write(path: object.span)
+            }
             if let user = entry.user {
                 line.write(#"","user":""#)
                 line.write(path: user.utf8.span)
             }
-            line.write(#"","status":"#, UInt64(clamping: connection.status))
-            line.write(#","bytes":"#, connection.responseBytes)
-            line.write(#","received":"#, connection.bodyReceived)
-            line.write(#","seconds":"#, seconds)
-            line.write(byte: UInt8(ascii: "."))
-            line.write(rest, digits: 6)
-            if !isComplete { line.write(#","aborted":true"#) }
+            outcome(&line)
             line.write("}\n")
             return line.count
         }

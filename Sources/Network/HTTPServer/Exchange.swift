@@ -106,6 +106,25 @@ public final class Exchange: @unchecked Sendable {
     /// Names the authenticated caller in the access log.
     package func noteUser(_ name: String) { if isConnected { connection.unlogged?.user = name } }
 
+    /// Names an S3 object in the access log, whose path does not show it.
+    package func noteObject(_ path: @autoclosure () -> [UInt8]) {
+        if isConnected, connection.unlogged != nil { connection.unlogged?.object = path() }
+    }
+
+    /// Returns a function that logs one object of a batch, or `nil` without an access log.
+    ///
+    /// The function also works after the client has left, since the batch goes on.
+    package func batchLog(of request: HTTPRequest, user: String?) -> (
+        (_ path: [UInt8], _ status: Int) -> Void
+    )? {
+        guard let recorder = connection.shared.recorder else { return nil }
+        return { [client = connection.loggedClient] path, status in
+            recorder.add(
+                part: .init(request: request, user: user, object: path), from: client,
+                status: status)
+        }
+    }
+
     /// Notes that the caller relays the response, so that it decides when its client is too slow.
     package func noteRelayed() { if isConnected { connection.sendWatch.isRelayed = true } }
 

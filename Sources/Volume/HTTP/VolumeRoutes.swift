@@ -61,7 +61,7 @@ struct VolumeRoutes: RequestHandler {
         }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            service.writeHandler.receiveFromMember(request, exchange, id)
+            receiveFromMember(request, exchange, id)
         case .file(let id, _, isCommaForm: true):
             if limits != nil || !service.writeHandler.uploadDirectly(request, exchange, id) {
                 service.writeHandler.upload(request, exchange, id, limits: limits)
@@ -78,11 +78,17 @@ struct VolumeRoutes: RequestHandler {
         }
     }
 
+    /// Takes another server's change of one replica, which reaches even a bucket's volumes.
+    private func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
+        if service.refusePages(request, exchange) { return }
+        service.writeHandler.receiveFromMember(request, exchange, id)
+    }
+
     private func delete(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            service.writeHandler.receiveFromMember(request, exchange, id)
+            receiveFromMember(request, exchange, id)
         case .file(let id, _, _): service.writeHandler.delete(request, exchange, id)
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .other: service.respond(exchange, to: request, 400, error: request.pathError)

@@ -21,6 +21,15 @@ extension VolumeService {
         return true
     }
 
+    /// Responds with 403 to a request of a web page, and returns whether it has done so.
+    ///
+    /// A page of this server counts too, because any uploaded HTML or SVG file is one.
+    package func refusePages(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        guard Initiator(request) != .operatorOrProgram else { return false }
+        respond(exchange, to: request, 403, error: Initiator.refusal)
+        return true
+    }
+
     /// Decides a request, reports an invalid token, and responds with 401 to a refused request.
     func checkAccess(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange,

@@ -59,6 +59,38 @@ extension VolumeConfiguration {
         }
     }
 
+    /// A new route fails this test until it refuses web pages, or is listed as harmless here.
+    @Test(arguments: [("Origin", "http://127.0.0.1:8333"), ("Sec-Fetch-Site", "same-origin")])
+    func everyRouteRefusesAPageUnlessItIsListed(name: String, value: String) async throws {
+        let readOnly = [
+            "/status", "/healthz", "/readyz", "/ui/index.html", "/favicon.ico", "/stats/disk",
+            "/stats/memory", "/stats/counter", "/stats/tls",
+        ]
+        try await ServiceFixture.run({ $0.restrict() }) { server async throws in
+            func status(_ method: String, _ path: String, _ more: [(String, String)] = [])
+                async throws -> Int
+            {
+                try await server.send(method, path, [(name, value)] + more, body: [1])
+                    .status
+            }
+            for path in FixedRoute.allCases.map(\.rawValue) {
+                for method in ["GET", "POST", "PUT", "DELETE", "OPTIONS"] {
+                    #expect(
+                        try await status(method, path) == (readOnly.contains(path) ? 200 : 403),
+                        "\(method) \(path)")
+                }
+            }
+            let file = "/3,07c0ffee42"
+            #expect(try await status("PUT", file) == 201)
+            for method in ["PUT", "DELETE"] {
+                #expect(
+                    try await status(method, file, [("\(MemberMessage.epochHeader)", "1")]) == 403)
+            }
+            #expect(try await status("GET", file) == 200)
+            #expect(try await status("DELETE", file) == 202)
+        }
+    }
+
     @Test func everyMethodRefusesAnUnlistedCallerDespiteKeys() async throws {
         try await ServiceFixture.run({ $0.restrict { $0.writeTokens = keys } }) { server in
             var routes = RPCRoutes()

@@ -39,6 +39,11 @@ enum FixedRoute: String, CaseIterable {
         case .live, .deleted, .confirmClock, .bucket: .admin
         }
     }
+
+    /// Whether web pages may use the route.
+    ///
+    /// Any page can read this server's responses, so the lists of file ids are closed to them too.
+    var isOpenToPages: Bool { permission == .anyone }
 }
 
 /// Serves each ``FixedRoute``.
@@ -57,6 +62,7 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
         guard service.authorize(route.permission, request, exchange, fileID: fileID) else {
             return true
         }
+        if !route.isOpenToPages, service.refusePages(request, exchange) { return true }
         switch route {
         case .status: status(request, exchange)
         case .health: service.respondEmpty(exchange, to: request, service.isHealthy ? 200 : 503)
@@ -137,7 +143,9 @@ package struct VolumeAdminRoutes: VolumeAdminHandler {
                 exchange, to: request, 404, type: "text/plain; charset=utf-8",
                 body: ByteBuffer(string: text))
         }
-        let showsCookies = service.configuration.access.showsCookies(to: exchange)
+        // The script of another origin could read the page, and its request has `Origin`.
+        let showsCookies =
+            service.configuration.access.showsCookies(to: exchange) && !request.hasHeader("origin")
         let address = TableQuery(prefixes: VolumeServerPage.tables) { request.query[$0] }
         // Render off the event loop, because a server may have very many volumes.
         Task {
