@@ -306,13 +306,13 @@ let package = Package(
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "Gateway", "HTTPClient",
                 "HTTPServer",
                 "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Replication",
-                "Shards", "TestSupport", "Volume", "WireMessages",
+                "Shards", "Sockets", "TestSupport", "Volume", "WireMessages",
             ]),
         tests(
             "GatewayTests",
             [
                 "BucketMessages", "BucketStorage", "Bytes", "Digests", "Gateway", "HTTPServer",
-                "Model", "Platform", "TestSupport",
+                "Locks", "Log", "Model", "Platform", "Sockets", "TestSupport",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),
@@ -322,7 +322,8 @@ let package = Package(
         tests(
             "MasterTests",
             [
-                "Access", "Allocation", "Bytes", "CatalogSupport", "Cluster", "ClusterClient",
+                "Access", "Allocation", "BucketMessages", "Bytes", "CatalogSupport", "Cluster",
+                "ClusterClient",
                 "HTTPClient", "HTTPServer", "Locks", "Log", "Master", "MasterAPI", "MasterClient",
                 "Model", "Pages", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
                 "ReplicaControl", "Sockets", "TestSupport", "WireMessages",

@@ -73,13 +73,30 @@ import Testing
     @Test func enforcementIsTheDefaultOnlyInANewClusterWithSettings() {
         var plain = policy()
         var listed = policy("10.0.0.1")
-        #expect(!plain.isEnforced(inNewCluster: true) && !listed.isEnforced(inNewCluster: false))
-        #expect(listed.isEnforced(inNewCluster: true))
+        #expect(
+            !plain.isEnforced(.join, inNewCluster: true)
+                && !listed.isEnforced(.join, inNewCluster: false))
+        #expect(listed.isEnforced(.join, inNewCluster: true))
         plain.readTokens = TokenKeys(key: "k", lifetime: 10)
-        #expect(plain.isEnforced(inNewCluster: true))
+        #expect(plain.isEnforced(.join, inNewCluster: true))
         plain.enforces = false
         listed.enforces = true
-        #expect(!plain.isEnforced(inNewCluster: true) && listed.isEnforced(inNewCluster: false))
+        #expect(
+            !plain.isEnforced(.join, inNewCluster: true)
+                && listed.isEnforced(.join, inNewCluster: false))
+    }
+
+    @Test func aNewClusterThatServesS3EnforcesAssignsUnlessToldOtherwise() {
+        var plain = policy()
+        func enforced(inNewCluster: Bool) -> [Permission] {
+            [.assign, .join, .lookUp].filter {
+                plain.isEnforced($0, inNewCluster: inNewCluster, servesS3: true)
+            }
+        }
+        #expect(enforced(inNewCluster: true) == [.assign])
+        #expect(enforced(inNewCluster: false) == [])
+        plain.enforces = false
+        #expect(enforced(inNewCluster: true) == [])
     }
 
     @Test func recentCallersAreBoundedAndLoggedRarely() {

@@ -23,6 +23,9 @@ info:
     With a white list, exactly its addresses are admitted. Without one, the server's own machine and callers with a verified
     client certificate are admitted, or everyone with `-insecure`. With TLS, use `https` on the same ports.
 
+    A web page's request gets 403 on the master's routes that change something, except `assign` and `submit`, unless the page is
+    of the same origin. On a volume server, it gets 403 on every route with a fixed path whose permission is not `anyone`.
+
     ## Conventions
 
     - Followers forward requests to the leader. Each master itself serves `/cluster/*`, `/stats/*`, `/vol/directories`,
@@ -1033,7 +1036,7 @@ paths:
         - name: node
           in: query
           required: true
-          description: The `address` of an entry in `absentServers`.
+          description: The `address` of an entry in `absentServers` or `gatewayServers`.
           schema: {type: string}
         - $ref: "#/components/parameters/pretty"
       responses:
@@ -2329,9 +2332,10 @@ components:
           items: {$ref: "#/components/schemas/CopyCount"}
           description: The connected volumes by their configured number of copies.
         encodedSurvive: {$ref: "#/components/schemas/Protection"}
-        buckets: {type: integer, description: "The S3 buckets. This and the next two are absent without buckets and gateways."}
+        buckets: {type: integer, description: "The S3 buckets. This and the next three are absent without buckets and gateways."}
         bucketsWithoutSpare: {type: integer, description: The buckets whose writes can stop while one server is off.}
         gateways: {type: array, items: {type: string}, description: "Up to 256 S3 gateways that have reported within 20 s."}
+        gatewayServers: {type: array, items: {$ref: "#/components/schemas/GatewayServer"}}
         usable:
           type: array
           items: {$ref: "#/components/schemas/UsableSpace"}
@@ -2386,6 +2390,18 @@ components:
           enum: [up, unresponsive, stopping, maintenance, draining, attention, noSlots]
           description: "`attention` means that a directory has a problem."
         version: {type: string, description: Such as `0.6.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
+
+    GatewayServer:
+      type: object
+      description: An S3 gateway that is running, or has been within a day.
+      required: [address, state]
+      properties:
+        address: {type: string}
+        state: {type: string, enum: [up, awaited, unresponsive, stopped], description: A new leader awaits a gateway for 20 s.}
+        version: {type: string, description: Absent for release 0.6.}
+        tlsMode: {type: string, description: The `tls.mode` of its connections to the servers; absent without TLS.}
+        certificateExpires: {type: integer, format: int64, description: "When the first of its certificates expires, in Unix seconds."}
+        lastSeen: {type: integer, format: int64, description: "When a gateway that is gone has last reported, in Unix seconds."}
 
     AbsentServer:
       type: object

@@ -3,7 +3,7 @@ package import Master
 package import Model
 package import Pages
 
-/// The status page's section on buckets and gateways, which needs only the leader's memory.
+/// The status page's section on buckets, which needs only the leader's memory.
 package struct BucketList {
     private let view: LeaderView
     private let buckets: [BucketName]
@@ -42,13 +42,9 @@ package struct BucketList {
                 },
             ])
         let shown = buckets.filter { $0.description.hasPrefix(table.search) }
-        let gateways = view.buckets.gateways
         page.sections.append(
             Page.Section(
                 id: "buckets", title: "Buckets",
-                body: """
-                    <p>S3 gateways: \(gateways.isEmpty ? "none seen" : gateways.listed(32))</p>
-                    \(table.html(shown, of: buckets.count))
-                    """))
+                body: table.html(shown, of: buckets.count)))
     }
 }

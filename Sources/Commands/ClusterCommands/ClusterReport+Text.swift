@@ -26,7 +26,7 @@ extension ClusterReport {
         }
         parts.append(totals.map(Terminal.line).joined(separator: "\n"))
         let tables = [
-            masterTable, serverTable, absentTable("DISCONNECTED", isRunning: false),
+            masterTable, serverTable, gatewayTable, absentTable("DISCONNECTED", isRunning: false),
             absentTable("MISSING DISKS ON", isRunning: true),
         ]
         parts += tables.filter { !$0.isEmpty }.map(\.text)
@@ -116,6 +116,19 @@ extension ClusterReport {
                 Self.ago(server.scrubbedAt), Self.label(server.state), server.version ?? "unknown")
         }
         table.omitIfBlank("SHARDS#")
+        return table
+    }
+
+    private var gatewayTable: TextTable {
+        var table = TextTable("S3 GATEWAY", "TLS", "CERTIFICATE", "STATE", "VERSION")
+        for gateway in gatewayServers ?? [] {
+            table.add(
+                gateway.address, gateway.tlsMode ?? "",
+                gateway.certificateExpires.map(Quantity.expiry) ?? "",
+                gateway.label, gateway.version ?? "unknown")
+        }
+        table.omitIfBlank("TLS")
+        table.omitIfBlank("CERTIFICATE")
         return table
     }
 

@@ -23,7 +23,7 @@ extension VolumeAdmin {
         }
 
         static let serverCommand = Command(
-            "forget", "Give up a volume server that will not return.",
+            "forget", "Give up a volume server or S3 gateway that will not return.",
             details: """
                 weed cluster forget 10.0.0.1:8080
 
@@ -47,7 +47,8 @@ extension VolumeAdmin {
             admin = AdminFlags(flags, isDestructive: true)
             selection = nil
             node = PeerAddress(
-                argument: flags.argument("server", "host:port of the volume server.")[...])
+                argument: flags.argument("server", "host:port of the volume server or gateway.")[
+                    ...])
         }
 
         func check() throws {

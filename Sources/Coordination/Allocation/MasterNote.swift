@@ -10,6 +10,8 @@ package enum MasterNote: UInt32, Sendable, CaseIterable {
     case site = 1
     /// The results of backups.
     case backups = 2
+    /// The S3 gateways that have reported.
+    case gateways = 3
 
     /// The maximum size of a note in bytes.
     package static let sizeLimit = 128 << 10

@@ -44,7 +44,12 @@ struct BucketRequests {
     private func perform(_ request: LeaderRequest) async throws -> LeaderReply {
         switch (request.action, request.bucket) {
         case (.list, _): return try read { try $0.list() }
-        case (.report, _): return try note(request)
+        case (.report, _):
+            var reply = try note(request)
+            if !request.gateway.isEmpty {
+                reply.gateway = await GatewayRegistry(core).take(request)
+            }
+            return reply
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
@@ -72,7 +77,7 @@ struct BucketRequests {
         let reply = core.shared.withLock { shared -> LeaderReply? in
             guard let names else {
                 let catalog = shared.topology.catalog
-                return shared.leader?.buckets.note(gateway: request, catalog)
+                return shared.leader?.buckets.flagged(in: catalog)
             }
             shared.leader?.buckets.note(request.finding, names: names)
             return LeaderReply()

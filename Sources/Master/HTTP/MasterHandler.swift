@@ -36,7 +36,14 @@ struct MasterHandler: RequestHandler {
             if route == .filePage || route == .bucketPage {
                 return admin.refuseFilePage(request, exchange)
             }
+            if route == .bucket { core.noteRefusal(of: caller(of: exchange)) }
             return refusal.send(request, exchange)
+        }
+        let isReading = request.method == .get || request.method == .head
+        if !route.isOpenToPages(isReading: isReading), Initiator(request) == .otherPage,
+            !isFromMember(request, exchange)
+        {
+            return Reply.error(403, Initiator.refusal).send(request, exchange)
         }
         if core.configuration.disableHTTP, !route.isAlwaysOn {
             return Reply.notFound.send(request, exchange)
@@ -85,7 +92,7 @@ struct MasterHandler: RequestHandler {
                 Task { await deleteFiles(parameters).sendLater(request, exchange) }
             }
         case .bucket:
-            guard request.method == .post, !request.hasHeader("origin") else {
+            guard request.method == .post else {
                 return Reply.methodNotAllowed("POST").send(request, exchange)
             }
             withParameters(request, exchange) { parameters in
@@ -130,21 +137,20 @@ struct MasterHandler: RequestHandler {
     }
 
     /// Returns a 401 response if the client lacks `permission`, or `nil` if it is authorized.
-    ///
-    /// A request forwarded by another Raft member was already authorized by that member.
     private func refusal(
         _ permission: Permission, _ request: HTTPRequest, _ exchange: Exchange
     ) -> Reply? {
         let policy = core.policy
         let caller = caller(of: exchange)
-        if policy.grants(permission, to: caller) { return nil }
-        if let mark = request.header("x-weed-forwarded"),
-            core.masters.isMember(mark, at: caller.address)
-        {
-            return nil
-        }
+        if policy.grants(permission, to: caller) || isFromMember(request, exchange) { return nil }
         let refusal = policy.refusal(of: caller, on: "master")
         return policy.hasWhiteList ? Reply(status: 401, refusal: refusal) : .error(401, refusal)
+    }
+
+    /// Returns whether another Raft member has forwarded the request, and so has authorized it.
+    private func isFromMember(_ request: HTTPRequest, _ exchange: Exchange) -> Bool {
+        guard let mark = request.header("x-weed-forwarded") else { return false }
+        return core.masters.isMember(mark, at: exchange.remoteAddress)
     }
 
     private func caller(of exchange: Exchange) -> Caller {

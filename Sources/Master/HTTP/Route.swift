@@ -65,21 +65,51 @@ package enum Route: Sendable, Hashable, CaseIterable {
         }
     }
 
+    /// What a route can change, which decides whether it is logged, and whether web pages may use it.
+    enum Effect {
+        case nothing
+        /// The route assigns an id or uploads one file, as browsers do.
+        case oneFile
+        /// The route changes stored files or buckets, too often for a log line each.
+        case files
+        /// The route changes the cluster with any method, as in SeaweedFS.
+        case cluster
+        /// The route changes the cluster, except with GET and HEAD.
+        case clusterUnlessReading
+    }
+
+    var effect: Effect {
+        switch self {
+        case .assign, .submit: .oneFile
+        case .delete, .bucket: .files
+        case .volumeGrow, .volumeVacuum, .volumeAccept, .collectionDelete: .cluster
+        case .move, .moveStop, .drain, .drainStop, .balance, .job, .jobStop, .forgetServer, .ids,
+            .rule, .backup, .forgetBackup:
+            .clusterUnlessReading
+        case .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .moves, .drains,
+            .directories, .jobs, .replicas, .placement, .plan, .filePage, .bucketPage, .rules,
+            .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page, .ownPage,
+            .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
+            .volumePage:
+            .nothing
+        }
+    }
+
     /// Returns whether a request changes the cluster, so that its caller is logged.
     func isAdminChange(isReading: Bool, isDryRun: @autoclosure () -> Bool) -> Bool {
-        switch self {
-        case .volumeGrow, .volumeVacuum, .volumeAccept, .collectionDelete: true
-        case .move, .moveStop, .drain, .drainStop, .balance, .jobStop, .forgetServer, .ids, .backup,
-            .forgetBackup:
-            !isReading
-        case .job, .rule: !isReading && !isDryRun()
-        case .assign, .lookup, .status, .volumeStatus, .volumeLookup, .collectionInfo, .submit,
-            .delete, .moves, .drains, .directories, .jobs, .replicas, .placement, .plan, .filePage,
-            .bucketPage,
-            .rules, .clusterStatus, .clusterReport, .clusterHealth, .health, .ready, .page,
-            .ownPage, .favicon, .statsCounter, .statsMemory, .statsTLS, .file, .unclean, .unknown,
-            .volumePage, .bucket:
-            false
+        switch effect {
+        case .nothing, .oneFile, .files: false
+        case .cluster: true
+        case .clusterUnlessReading: !isReading && !([.job, .rule].contains(self) && isDryRun())
+        }
+    }
+
+    /// Returns whether a page of another origin may send a request.
+    func isOpenToPages(isReading: Bool) -> Bool {
+        switch effect {
+        case .nothing, .oneFile: true
+        case .files, .cluster: false
+        case .clusterUnlessReading: isReading
         }
     }
 

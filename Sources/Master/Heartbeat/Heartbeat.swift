@@ -13,6 +13,8 @@ package struct ServerLink: Sendable {
     package let peer: any VolumeServerPeer
     /// The source IP address of the heartbeats.
     var host = ""
+    /// Whether the heartbeats come with a certificate of the cluster.
+    var hasCertificate = false
     /// Returns whether the server answers on this stream, and closes the stream if it does not.
     var isAlive: @Sendable () async -> Bool = { true }
 }

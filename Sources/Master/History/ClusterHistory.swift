@@ -3,7 +3,7 @@ package import ReplicaControl
 /// The requests and the disk space of the last 24 hours, for the times when this master was the
 /// leader.
 ///
-/// The history has one entry of about 500 bytes for each minute, and is never stored.
+/// The history has one entry of about 700 bytes for each minute, and is never stored.
 package struct ClusterHistory: Sendable {
     /// What happened in one minute, or in several that were joined.
     package struct Period: Sendable {
@@ -12,6 +12,8 @@ package struct ClusterHistory: Sendable {
         /// The time that the samples cover.
         package fileprivate(set) var seconds = 0.0
         package fileprivate(set) var counts = RequestCounts()
+        /// The requests of S3 clients.
+        package fileprivate(set) var s3Counts = RequestCounts()
         package fileprivate(set) var freeBytes = 0.0
         /// The bytes by which the disks have filled, by disk type.
         fileprivate var growth: [String: Double] = [:]
@@ -45,6 +47,8 @@ package struct ClusterHistory: Sendable {
     private var last: (at: ContinuousClock.Instant, disks: [Disk: DiskSpace])?
     /// The requests that heartbeats have reported since the last sample.
     private var unsampled = RequestCounts()
+    /// The requests that gateways have reported since then.
+    private var unsampledS3 = RequestCounts()
 
     static func disks(in topology: Topology) -> [Disk: DiskSpace] {
         var disks: [Disk: DiskSpace] = [:]
@@ -58,6 +62,8 @@ package struct ClusterHistory: Sendable {
 
     mutating func add(_ counts: RequestCounts) { unsampled.add(counts) }
 
+    mutating func add(s3 counts: RequestCounts) { unsampledS3.add(counts) }
+
     /// Adds the requests and the change of space since the previous sample to the current minute.
     mutating func sample(
         _ disks: [Disk: DiskSpace], jobs: [JobKind] = [], at now: ContinuousClock.Instant
@@ -66,6 +72,7 @@ package struct ClusterHistory: Sendable {
         for kind in jobs { recentJobs[kind] = now }
         let origin = origin ?? now
         let counts = exchange(&unsampled, with: RequestCounts())
+        let s3Counts = exchange(&unsampledS3, with: RequestCounts())
         self.origin = origin
         guard let before = exchange(&last, with: (now, disks)), before.at < now,
             now - before.at <= Self.longestPause
@@ -75,6 +82,7 @@ package struct ClusterHistory: Sendable {
         var period = minutes.last?.minute == minute ? minutes.removeLast() : Period(minute: minute)
         period.seconds += (now - before.at) / .seconds(1)
         period.counts.add(counts)
+        period.s3Counts.add(s3Counts)
         period.freeBytes = disks.values.reduce(0) { $0 + Double($1.free) }
         let isRefilling = !Self.refills.isDisjoint(with: recentJobs.keys)
         let isMoving = !Self.moves.isDisjoint(with: recentJobs.keys)
@@ -121,6 +129,7 @@ package struct ClusterHistory: Sendable {
             var period = periods[index] ?? Period(minute: one.minute)
             period.seconds += one.seconds
             period.counts.add(one.counts)
+            period.s3Counts.add(one.s3Counts)
             period.freeBytes = one.freeBytes
             periods[index] = period
         }

@@ -1,18 +1,24 @@
+import BucketMessages
 package import Metrics
 import Model
 package import Pages
 package import Platform
 import ReplicaControl
 
-/// How the clocks of the other masters and of the volume servers compare with the leader's.
+/// How the clocks of the other masters, the volume servers and the gateways compare with the leader's.
 ///
 /// A clock's *lead* is how far it is ahead of the leader's clock, and is 0 if the two agree.
 package struct ClusterClocks {
     private let servers: [(url: String, clock: ClockStatus)]
     private let topology: Topology?
     private let followers: [(url: String, lead: Int64)]
+    private let gateways: [(url: String, lead: Int64)]
 
-    package init(_ topology: Topology?, followers: [FollowerPoll.Report]) {
+    package init(
+        _ topology: Topology?, followers: [FollowerPoll.Report], gateways: [Gateways.Row] = []
+    ) {
+        // A report can claim any number, and the smallest has no absolute value.
+        self.gateways = gateways.map { ($0.address, max($0.report?.clockLead ?? 0, -.max)) }
         servers = topology?.sortedServers.map { ($0.url, $0.condition.clock) } ?? []
         self.topology = topology
         self.followers = followers.map { ($0.address, $0.clockLead) }
@@ -25,11 +31,12 @@ package struct ClusterClocks {
         }
     }
 
-    /// The masters and volume servers whose clocks differ from the leader's.
+    /// The servers whose clocks differ from the leader's.
     private var unequal: [(name: String, lead: Int64)] {
         let all =
             followers.map { (name: "master \($0.url)", lead: $0.lead) }
             + servers.map { (name: "volume server \($0.url)", lead: $0.clock.lead) }
+            + gateways.map { (name: "S3 gateway \($0.url)", lead: $0.lead) }
         return all.filter { $0.lead != 0 }
     }
 

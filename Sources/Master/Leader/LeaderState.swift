@@ -33,6 +33,9 @@ struct LeaderState {
     var drainProgress: [DirectoryID: DrainProgress] = [:]
     var unplacedUploads = UnplacedUploads()
     var buckets = BucketNotes()
+    var gateways = Gateways(since: .now)
+    /// Whether a commit of the ``GatewayRoster`` is under way, so that reports queue no further ones.
+    var isStoringGateways = false
     /// Whether volume ids were allocated in this term.
     var hasAllocatedIDs = false
     /// Whether a change of the drains or of a ``MasterNote`` is being committed; others must wait.

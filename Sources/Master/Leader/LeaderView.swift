@@ -25,18 +25,22 @@ package struct LeaderView {
     package let pauses: [HealthIssue]
     package let unplacedUploads: UnplacedUploads
     package let buckets: BucketNotes
+    package let gateways: [Gateways.Row]
     package let history: ClusterHistory
     /// The state of the mirror; `nil` without one.
     package let mirror: MirrorStatus?
 
     /// Returns `nil` unless this master is the leader.
-    init?(_ shared: MasterShared, keyHashes: KeyHashes, siteNote: SiteNote) {
+    init?(
+        _ shared: MasterShared, keyHashes: KeyHashes, siteNote: SiteNote, gateways: [Gateways.Row]
+    ) {
         guard let leader = shared.leader else { return nil }
         self.keyHashes = keyHashes
         topology = shared.topology
         scheduler = leader.scheduler
         unplacedUploads = leader.unplacedUploads
         buckets = leader.buckets
+        self.gateways = gateways
         history = shared.history
         conditions = shared.conditions
         let site = leader.site.status(

@@ -182,10 +182,12 @@ extension MasterRPC {
             if message.ip.isEmpty, !message.hasSummary { return .ignored }
             throw HeartbeatRefusal.nameless
         }
+        try await JoinGuard(core).admit(heartbeat.server, from: context.caller, on: connection)
         if heartbeat.isOrphaned, try await core.admitsOrphanedServer(heartbeat) { return .takenIn }
         var link = ServerLink(
             connection: connection, peer: peers.volumeServer(address), host: context.caller.address
         )
+        link.hasCertificate = context.caller.hasCertificate
         if let probe = context.probeClient { link.isAlive = probe }
         // A server of another cluster is refused in any case, and must not disturb this one.
         if asksRivals, ["", core.topologyID].contains(heartbeat.topologyID) {

@@ -19,7 +19,7 @@ extension MasterRPC {
         routes.adminChanges = adminChanges
         routes.requiring(.anyone, registerOpen)
         routes.requiring(.assign, registerAssigns)
-        routes.requiring(.join, registerTopology)
+        routes.requiring(.lookUp, registerTopology)
         routes.requiring(.join) { routes in
             routes.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.heartbeatEntryLimit,

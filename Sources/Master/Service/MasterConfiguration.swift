@@ -63,7 +63,7 @@ public struct MasterConfiguration: Sendable {
     package var encodeAfterSeconds = 0
     /// The ratio for that policy, and for requests that specify none.
     package var encodeRatio = ShardRatio.standard
-    /// The push gateway for metrics, which is also announced to volume servers.
+    /// The push gateway for metrics, which is also announced to volume servers and gateways.
     public var metricsGateway: MetricsGateway?
     /// The maximum length of warm-up, in which a new leader waits for volume servers to reconnect.
     ///
@@ -103,6 +103,8 @@ public struct MasterConfiguration: Sendable {
     /// If so, a new cluster that finds existing volumes does not wait for more volume servers to
     /// connect.
     public var hasVolumeServer = false
+    /// Whether an S3 gateway runs in this process, so that no stranger joins before its first report.
+    package var hasGateway = false
     /// The minimum and maximum number of volume ids that the leader skips as a safety margin.
     ///
     /// The leader skips ids when servers report volumes that this cluster did not create, because

@@ -17,13 +17,21 @@ extension MasterCore {
     func refusal(_ permission: Permission, _ caller: Caller) -> RPCError? {
         let policy = policy
         let decision = decide(permission, for: caller, under: policy)
-        if case .unlisted(let isRefused) = decision {
+        // A guarded heartbeat is reported once it has shown which server it is from.
+        if case .unlisted(let isRefused) = decision,
+            isRefused || permission != .join || !JoinGuard(self).isOn
+        {
             unlistedCallers.record(caller, policy, isRefused: isRefused, logger: logger)
         }
         if decision.isServed { return nil }
         return RPCError(
             code: decision == .undecided ? .unavailable : .permissionDenied,
             message: policy.refusal(of: caller, on: "master"))
+    }
+
+    /// Reports a server or gateway that was refused for another reason than a gRPC permission.
+    func noteRefusal(of caller: Caller) {
+        unlistedCallers.record(caller, policy, isRefused: true, logger: logger)
     }
 
     /// Returns whether a volume server would be allowed to join, without reporting a refusal.
@@ -34,7 +42,8 @@ extension MasterCore {
     ) -> CallDecision {
         CallDecision(
             permission, for: caller, under: policy,
-            isMaster: { masters.isMemberHost(caller.address) }, isEnforced: { isEnforced(policy) })
+            isMaster: { masters.isMemberHost(caller.address) },
+            isEnforced: { isEnforced(permission, policy) })
     }
 
     /// Returns whether unauthorized calls to join, assign or lock are refused.
@@ -45,9 +54,10 @@ extension MasterCore {
     /// A cluster that took over the volume servers of a lost cluster also stores the lost cluster's
     /// id, and both ids must have the flag. A stored id without the flag means that release 0.2 did
     /// the takeover, so unauthorized callers may still be in use.
-    private func isEnforced(_ policy: AccessPolicy) -> Bool? {
-        let ifNew = policy.isEnforced(inNewCluster: true)
-        guard ifNew != policy.isEnforced(inNewCluster: false) else { return ifNew }
+    private func isEnforced(_ permission: Permission, _ policy: AccessPolicy) -> Bool? {
+        let ifNew = policy.isEnforced(
+            permission, inNewCluster: true, servesS3: GatewayRegistry(self).servesS3)
+        guard ifNew != policy.isEnforced(permission, inNewCluster: false) else { return ifNew }
         let id = topologyID
         return id.isEmpty ? nil : Self.isNew(id) && Self.isNew(consensus.state.predecessor ?? id)
     }
@@ -56,9 +66,12 @@ extension MasterCore {
     /// created.
     private static func isNew(_ id: String) -> Bool { ClusterID(id)?.isMarked == true }
 
-    /// The health issue that lists recent unauthorized callers, if there were any.
+    /// The health issues that list the servers and recent callers that are not admitted.
     package var accessIssues: [HealthIssue] {
         let policy = policy
-        return unlistedCallers.healthIssues(policy, areRefused: isEnforced(policy) != false)
+        let joining = JoinGuard(self)
+        return joining.issues
+            + unlistedCallers.healthIssues(
+                policy, isEnforced: isEnforced(.join, policy) ?? true, guardsJoining: joining.isOn)
     }
 }

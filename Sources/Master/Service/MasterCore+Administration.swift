@@ -34,7 +34,10 @@ extension MasterCore {
     package var leaderView: LeaderView? {
         let hashes = KeyHashes(write: policy.writeTokens.hashes, read: policy.readTokens.hashes)
         let siteNote = LeaderSite(core: self).note
-        return shared.withLock { LeaderView($0, keyHashes: hashes, siteNote: siteNote) }
+        let gateways = GatewayRegistry(self).rows
+        return shared.withLock {
+            LeaderView($0, keyHashes: hashes, siteNote: siteNote, gateways: gateways)
+        }
     }
 
     /// Returns a snapshot of the leader's state, or throws on a follower.

@@ -5,14 +5,15 @@ import Pages
 /// Tracks callers that are not on the white list or otherwise trusted, for the log and the status
 /// page.
 ///
-/// It covers their attempts to join the cluster, assign file ids or take an admin lock. These
-/// attempts are refused if enforcement (`-guard.enforce`) is on, and served otherwise.
+/// It covers their attempts to join the cluster, look up volumes, assign file ids or take an admin
+/// lock. Each is refused or served, as ``CallDecision`` and ``JoinGuard`` decide.
 struct UnlistedCallers: Sendable {
-    private let recent = RecentCallers()
+    private let refused = RecentCallers()
+    private let served = RecentCallers()
 
     /// Remembers a call, and logs it unless the same caller was logged recently.
     func record(_ caller: Caller, _ policy: AccessPolicy, isRefused: Bool, logger: Logger) {
-        guard recent.record(caller) else { return }
+        guard (isRefused ? refused : served).record(caller) else { return }
         let remedy = policy.remedy(on: "master")
         logger.warning(
             isRefused
@@ -21,19 +22,28 @@ struct UnlistedCallers: Sendable {
             metadata: ["remote": caller.address])
     }
 
-    /// Returns a health issue that lists the recent callers that `policy` still does not admit.
+    /// Returns the notes that list the recent callers that `policy` still does not admit.
     ///
-    /// `areRefused` selects the wording: whether the callers were refused or served.
-    func healthIssues(_ policy: AccessPolicy, areRefused: Bool) -> [HealthIssue] {
-        let callers = recent.all().filter { !policy.admits($0) }.map(\.address)
-        guard !callers.isEmpty else { return [] }
-        var note = HealthIssue(
-            .note, "Unlisted callers were refused", reasons: callers.limited,
-            remedy: "If a caller belongs to the cluster, \(policy.remedy(on: "master")).")
-        if !areRefused {
-            note.title = "Unlisted callers are served: any host can join and receive files"
-            note.remedy += " Then set `-guard.enforce=true` on every master."
+    /// With `isEnforced`, the callers that were served would be refused now. With `guardsJoining`, no
+    /// new server can join, although other calls are served.
+    func healthIssues(_ policy: AccessPolicy, isEnforced: Bool, guardsJoining: Bool)
+        -> [HealthIssue]
+    {
+        func addresses(_ callers: [Caller]) -> [String] {
+            Set(callers.filter { !policy.admits($0) }.map(\.address)).sorted().limited
         }
-        return [note]
+        let remedy = "If a caller belongs to the cluster, \(policy.remedy(on: "master"))."
+        let risk =
+            guardsJoining ? "any host can list the volumes" : "any host can join and receive files"
+        return [
+            HealthIssue(
+                .note, "Unlisted callers were refused",
+                reasons: addresses(refused.all() + (isEnforced ? served.all() : [])), remedy: remedy
+            ),
+            HealthIssue(
+                .note, "Unlisted callers are served: \(risk)",
+                reasons: isEnforced ? [] : addresses(served.all()),
+                remedy: remedy + " Then set `-guard.enforce=true` on every master."),
+        ].filter { !$0.reasons.isEmpty }
     }
 }

@@ -41,6 +41,17 @@ package enum KeyMismatch {
         }.map { "\($0.url) needs read tokens, and the leader has another key" }
     }
 
+    /// Returns the volume servers that would reject the tokens of a gateway whose key has this mark.
+    ///
+    /// A server checks those tokens with its write keys, or with its read keys if it has none.
+    package static func servers(rejectingGateway mark: UInt32, in topology: Topology) -> [String] {
+        topology.sortedServers.filter { server in
+            let hashes = server.condition.keyHashes
+            let accepted = ((hashes.write.first ?? 0) != 0 ? hashes.write : hashes.read).dropFirst()
+            return !accepted.isEmpty && !accepted.contains(mark)
+        }.map(\.url)
+    }
+
     private static func describe(_ mark: UInt32) -> String { mark == 0 ? "no key" : "another key" }
 
     private static func sharesVolume(_ one: ServerNode, _ other: ServerNode) -> Bool {

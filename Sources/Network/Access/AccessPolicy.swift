@@ -7,7 +7,7 @@ public struct AccessPolicy: Sendable {
     public var isInsecure = false
     /// The address that this server advertises, which counts as this machine.
     public var ownAddress = ""
-    /// The `guard.enforce` setting; if it is `nil`, ``isEnforced(inNewCluster:)`` picks a default.
+    /// The `guard.enforce` setting; if it is `nil`, ``isEnforced(_:inNewCluster:servesS3:)`` picks a default.
     public var enforces: Bool?
     /// The signing keys of the JSON Web Tokens for writes and deletes.
     public var writeTokens = TokenKeys()
@@ -56,16 +56,22 @@ public struct AccessPolicy: Sendable {
         case .admin: admits(caller)
         case .peer: admits(caller) || isMaster()
         case .assign: admits(caller) || (caller.isForwarded && isMaster())
-        case .join: admits(caller) || isOwn(caller.address) || isMaster()
+        case .join, .lookUp: admits(caller) || isOwn(caller.address) || isMaster()
         }
     }
 
-    /// Returns whether the `assign` and `join` permissions are enforced.
+    /// Returns whether a permission that ``Permission/needsEnforcement`` is enforced for all callers.
     ///
-    /// By default they are enforced only in a new cluster with a white list or keys. A cluster that
-    /// predates these permissions may depend on callers that are not on the white list.
-    public func isEnforced(inNewCluster: Bool) -> Bool {
-        enforces ?? (inNewCluster && (hasWhiteList || hasKeys))
+    /// By default that is so only in a new cluster with a white list or keys. A cluster that predates
+    /// these permissions may depend on callers that are not on the white list.
+    ///
+    /// A new cluster that serves S3 also enforces `assign`, by which a stranger could use up all volume
+    /// slots or hold the admin lock. The other permissions stay open for its known servers.
+    public func isEnforced(
+        _ permission: Permission, inNewCluster: Bool, servesS3: @autoclosure () -> Bool = false
+    ) -> Bool {
+        enforces
+            ?? (inNewCluster && (hasWhiteList || hasKeys || (permission == .assign && servesS3())))
     }
 
     /// Returns advice on how to admit a refused caller; `server` is `master` or `volume server`.

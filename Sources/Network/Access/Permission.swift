@@ -20,16 +20,17 @@ public enum Permission: Sendable, Hashable {
     /// Requires an admitted caller or a forwarding master; guards assigning file ids and the admin
     /// lock.
     case assign
-    /// Requires an admitted caller, a master or this machine; guards joining the cluster and
-    /// reading its topology.
+    /// Requires an admitted caller, a master or this machine; guards joining the cluster.
     case join
+    /// Requires the same as `join`; guards reading the cluster's topology.
+    case lookUp
 
     /// Whether the permission is checked only when enforcement is on; see
-    /// ``AccessPolicy/isEnforced(inNewCluster:)``.
+    /// ``AccessPolicy/isEnforced(_:inNewCluster:servesS3:)``.
     ///
-    /// Earlier releases did not check `assign` and `join`, so always checking them could lock out
+    /// Earlier releases did not check these permissions, so always checking them could lock out
     /// existing callers after an upgrade.
-    public var needsEnforcement: Bool { self == .assign || self == .join }
+    public var needsEnforcement: Bool { self == .assign || self == .join || self == .lookUp }
 }
 
 /// The identity of a request's sender.

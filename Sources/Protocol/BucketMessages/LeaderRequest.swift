@@ -36,6 +36,8 @@ package struct LeaderRequest: Sendable {
     package var gateway = ""
     /// Whether the `gateway` runs on earlier keys or certificates, because its files are invalid.
     package var hasFailedReload = false
+    /// The `gateway`'s ``GatewayReport`` as JSON.
+    package var details = ""
 
     package init(_ action: Action, _ bucket: BucketName? = nil, volume: VolumeID = 0) {
         self.action = action
@@ -53,16 +55,20 @@ package struct LeaderRequest: Sendable {
         finding = SweepFinding(rawValue: parameters("finding"))
         gateway = parameters("gateway")
         hasFailedReload = parameters("failedReload") == "true"
+        details = parameters("details")
     }
 
     /// The path and query of the request.
     package var target: String {
-        "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
+        func parameter(_ name: String, _ text: String) -> String {
+            text.isEmpty
+                ? "" : "&\(name)=" + PercentEncoding.encode(text.utf8) { $0.isAlphanumeric }
+        }
+        return "\(HostRequest.path)?action=\(action.rawValue)&bucket=\(bucket?.description ?? "")"
             + "&volume=\(volume)&count=\(count)&bytes=\(bytes)"
             + (finding.map { "&finding=\($0.rawValue)" } ?? "")
             + (hasFailedReload ? "&failedReload=true" : "")
-            + (gateway.isEmpty
-                ? "" : "&gateway=" + PercentEncoding.encode(gateway.utf8) { $0.isAlphanumeric })
+            + parameter("gateway", gateway) + parameter("details", details)
     }
 }
 
@@ -76,6 +82,8 @@ package struct LeaderReply: Sendable, Codable {
     package var cookie: UInt32 = 0
     package var buckets: [String] = []
     package var dataVolumes: [VolumeID] = []
+    /// The response to a ``GatewayReport``, which leaders of release 0.6 lack.
+    package var gateway: GatewayReport.Reply?
 
     package init(volume: VolumeID = 0, servers: [String] = []) {
         self.volume = volume

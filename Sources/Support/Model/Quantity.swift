@@ -13,6 +13,12 @@ public enum Quantity {
         return value >= 100 ? "\(tenths / 10) \(unit)" : "\(tenths / 10).\(tenths % 10) \(unit)"
     }
 
+    /// Describes an expiry time in Unix seconds, as in `expires in 3 days` or `expired 2 h ago`.
+    package static func expiry(at time: Int64, now: Int64) -> String {
+        let left = max(0, time) - now
+        return left > 0 ? "expires in \(Self.time(left))" : "expired \(Self.time(-left)) ago"
+    }
+
     /// Formats a duration in a single unit, as in `90 s` or `3 h`.
     public static func time(_ seconds: Int64) -> String {
         switch seconds {

@@ -73,7 +73,7 @@ struct AccessRequest {
         switch permission {
         case .read: policy.readTokens.hasKey ? policy.readTokens : nil
         case .write: policy.writeTokens.hasKey ? policy.writeTokens : nil
-        case .anyone, .admin, .peer, .assign, .join: nil
+        case .anyone, .admin, .peer, .assign, .join, .lookUp: nil
         }
     }
 

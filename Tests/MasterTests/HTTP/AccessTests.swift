@@ -75,6 +75,50 @@ extension MasterConfiguration {
         }
     }
 
+    /// A new route fails this test until it refuses web pages, or is listed as harmless here.
+    @Test func everyRouteRefusesAPageOfAnotherOriginUnlessItIsListed() async throws {
+        let forBrowsers: Set = ["/dir/assign", "/submit"]
+        let readOnly: Set = [
+            "/dir/lookup", "/dir/status", "/vol/status", "/vol/lookup", "/vol/moves", "/vol/drains",
+            "/vol/directories", "/vol/jobs", "/vol/replicas", "/vol/placement", "/vol/plan",
+            "/collection/info",
+            "/col/rules", "/cluster/status", "/cluster/report", "/cluster/healthz", "/healthz",
+            "/readyz", "/",
+            "/ui/index.html", "/ui/volume", "/ui/file", "/ui/bucket", "/favicon.ico",
+            "/stats/counter",
+            "/stats/memory", "/stats/tls",
+        ]
+        let readByGET: Set = ["/vol/balance", "/vol/ids"]
+        let pages = [[("Origin", "http://127.0.0.1:8333")], [("Sec-Fetch-Site", "same-site")]]
+        try await withMaster { master in
+            #expect(await master.hasLeader(within: .seconds(60)))
+            for path in Route.table.map({ "\($0.0)" }) where !forBrowsers.contains(path) {
+                for method in ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS"] {
+                    let isReading = ["GET", "HEAD"].contains(method)
+                    for headers in pages {
+                        let status = try await http(master.port, method, path, headers: headers)
+                            .status
+                        if readOnly.contains(path) || (isReading && readByGET.contains(path)) {
+                            #expect(status != 403, "\(method) \(path)")
+                        } else {
+                            #expect(
+                                status == 403 || (isReading && status == 405), "\(method) \(path)")
+                        }
+                    }
+                }
+            }
+            for path in forBrowsers {
+                #expect(try await http(master.port, "POST", path, headers: pages[0]).status != 403)
+            }
+            for site in ["none", "same-origin"] {
+                let headers = [("Sec-Fetch-Site", site)]
+                #expect(
+                    try await http(master.port, "GET", "/col/delete", headers: headers).status
+                        == 400)
+            }
+        }
+    }
+
     @Test func aNewClusterWithAWhiteListRefusesEveryMethodButTwo() async throws {
         try await withMaster(change: { $0.restrict(to: "10.0.0.0/8") }) { master in
             #expect(await master.hasLeader(within: .seconds(60)))

@@ -35,6 +35,7 @@ import Testing
         (Permission.peer, "+++ RRR RRR +++ +++ RRR"),
         (Permission.assign, "+++ Uu? Uu? Uu? +++ Uu?"),
         (Permission.join, "+++ Uu? +++ +++ +++ Uu?"),
+        (Permission.lookUp, "+++ Uu? +++ +++ +++ Uu?"),
     ])
     func callsUnderAWhiteList(_ permission: Permission, _ expected: String) {
         let unlisted = Caller("203.0.113.7")

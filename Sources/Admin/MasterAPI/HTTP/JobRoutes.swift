@@ -125,6 +125,7 @@ struct JobRoutes {
             plan = try preview(.drain(try view.server(named: node), path: directory ?? ""), for: id)
         case .placement(let id, let replication):
             plan = try preview(.placement(replication), for: id)
+        case .forgetServer(let node) where isGateway(node): plan = nil
         case .forgetServer(let node):
             _ = try withExecutor { executor throws(Obstacle) in
                 try executor.forgettableDirectories(of: node)
@@ -176,7 +177,12 @@ struct JobRoutes {
         guard job.state == .done else { throw Refusal(406, "volume \(id): \(job.error)") }
     }
 
+    private func isGateway(_ node: String) -> Bool {
+        GatewayRegistry(core).rows.contains { $0.address == node }
+    }
+
     private func forgetServer(_ node: String) async throws(Refusal) {
+        if isGateway(node) { return try await GatewayRegistry(core).forget(node) }
         _ = try core.requireWarmLeader()
         guard let executor = core.executor else { throw .lostLeadership }
         do throws(Obstacle) {

@@ -34,7 +34,7 @@ struct BucketHealth {
     private var raised: [Setting: ReplicaPlacement?] = [:]
     private var spares: [Setting: Bool] = [:]
 
-    var isInUse: Bool { !buckets.isEmpty || !view.buckets.gateways.isEmpty }
+    var isInUse: Bool { !buckets.isEmpty || !view.gateways.isEmpty }
     private var catalog: Catalog { view.topology.catalog }
 
     init(_ leader: ClusterView.LeaderHealth) { self.init(leader.view, leader.health, among: nil) }
@@ -142,9 +142,6 @@ struct BucketHealth {
             for issue in Issue.allCases {
                 $0.add(["issue": issue.rawValue], found[issue]?.count ?? 0)
             }
-        }
-        text.gauge("weed_s3_gateways", "Number of S3 gateways that have reported recently.") {
-            $0.add(view.buckets.gateways.count)
         }
     }
 }

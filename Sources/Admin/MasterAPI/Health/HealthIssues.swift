@@ -1,5 +1,6 @@
 import Access
 import Allocation
+import BucketMessages
 import Cluster
 import Master
 import Model
@@ -9,7 +10,7 @@ import Raft
 import ReplicaControl
 import Synchronization
 
-/// Collects the health issues of the masters, the volume servers and the volumes.
+/// Collects the health issues of the masters, the volume servers, the gateways and the volumes.
 struct HealthIssues {
     let core: MasterCore
 
@@ -17,7 +18,10 @@ struct HealthIssues {
     func all(_ view: ClusterView) -> [HealthIssue] {
         directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
             + core.accessIssues + expiringCertificates(view)
-            + ClusterClocks(view.leader?.view.topology, followers: core.followers.reports)
+            + ClusterClocks(
+                view.leader?.view.topology, followers: core.followers.reports,
+                gateways: view.leader?.view.gateways ?? []
+            )
             .issues(own: core.clock.state, at: core.advertised)
     }
 
@@ -86,15 +90,13 @@ struct HealthIssues {
         let servers =
             view.leader?.view.topology.sortedServers.filter(\.condition.security.hasFailedReload)
             ?? []
-        let all = masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
-        let gateways = HealthIssue(
-            .attention, "An S3 gateway has refused its changed key file or certificate",
-            reasons: (view.leader?.view.buckets.gatewaysWithFailedReload ?? []).limited,
-            remedy:
-                "The previous keys still work, even those that you have removed, and its next start will "
-                + "fail. Its log says what is wrong. Correct the file, which it then reads by itself."
-        )
-        return [.failedReload(on: all), gateways].filter { !$0.reasons.isEmpty }
+        let gateways = (view.leader?.view.gateways ?? []).filter {
+            $0.report?.hasFailedSecurityReload ?? false
+        }
+        let all =
+            masters.map { "master \($0)" } + servers.map { "volume server \($0.url)" }
+            + gateways.map { "S3 gateway \($0.address)" }
+        return all.isEmpty ? [] : [.failedReload(on: all)]
     }
 
     private func expiringCertificates(_ view: ClusterView) -> [HealthIssue] {
@@ -102,9 +104,12 @@ struct HealthIssues {
         let servers =
             view.leader?.view.topology.sortedServers.filter(
                 \.condition.security.hasExpiringCertificate) ?? []
+        let gateways = (view.leader?.view.gateways ?? []).filter {
+            $0.report?.hasExpiringCertificate ?? false
+        }
         let all =
             own + core.followers.reports.filter(\.security.hasExpiringCertificate).map(\.address)
-            + servers.map(\.url)
+            + servers.map(\.url) + gateways.map { "S3 gateway \($0.address)" }
         guard !all.isEmpty else { return [] }
         return [
             HealthIssue(
@@ -122,7 +127,10 @@ struct HealthIssues {
             leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
             backups: BackupHealth(core).all)
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
-        let told = advice.servers + leader.drains.map(advice.drain) + leader.view.pauses + mirror
+        let gateways = GatewayHealth(leader.view).issues(master: core.advertised)
+        let told =
+            advice.servers + gateways + leader.drains.map(advice.drain) + leader.view.pauses
+            + mirror
         let backups = BackupHealth(core).issues(master: core.advertised)
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {

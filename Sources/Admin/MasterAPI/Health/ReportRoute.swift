@@ -62,7 +62,8 @@ extension ClusterReport {
         if case let health = BucketHealth(leader), health.isInUse {
             buckets = health.buckets.count
             bucketsWithoutSpare = health.withoutSpare.count
-            gateways = leader.view.buckets.gateways
+            gateways = leader.view.gateways.filter { $0.state == .up }.map(\.address)
+            gatewayServers = leader.view.gateways.map { GatewayEntry($0) }
         }
         mirror = leader.view.mirror.map { MirrorSummary($0) }
     }

@@ -63,11 +63,14 @@ package struct MasterMetrics: Sendable {
         }
         Self.write(leader.view.topology, short: short, to: &text)
         Self.write(leader, to: &text)
-        ClusterClocks(leader.view.topology, followers: core.followers.reports).write(to: &text)
+        ClusterClocks(
+            leader.view.topology, followers: core.followers.reports, gateways: leader.view.gateways
+        ).write(to: &text)
         Self.write(leader.view.scheduler, to: &text)
         RuleSurvey(leader.view).write(to: &text)
         MirrorHealth(leader.view)?.write(to: &text)
         BucketHealth(leader).write(to: &text)
+        GatewayHealth(leader.view).write(to: &text)
         BackupHealth(core).write(to: &text)
         text.gauge(
             "weed_cluster_healthy", "1 if weed cluster status finds no problem, otherwise 0."

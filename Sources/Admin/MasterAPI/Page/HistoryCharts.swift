@@ -8,7 +8,7 @@ enum HistoryCharts {
     /// The most points in one chart.
     private static let pointLimit = 120
 
-    static func section(_ history: ClusterHistory) -> Page.Section {
+    static func section(_ history: ClusterHistory, hasS3: Bool) -> Page.Section {
         let periods = history.periods(limit: pointLimit)
         let start = "\(Quantity.time(Int64(history.minuteSpan) * 60)) ago"
         func chart(
@@ -17,19 +17,30 @@ enum HistoryCharts {
         ) -> HTML {
             Chart(title, periods.map { $0.flatMap(value) }, start: start, format: format).html
         }
-        let charts = [
-            chart("Requests/s", number) { Double($0.counts.requests) / $0.seconds },
-            chart("Errors/min", number) { Double($0.counts.errors) * 60 / $0.seconds },
-            chart("Latency, p99", { "\(number($0 * 1000)) ms" }) {
-                $0.counts.latency(ofShare: 0.99)
-            },
-            chart("Free, raw", { Quantity.size(UInt64(min($0, 1e19))) }) { $0.freeBytes },
-        ]
+        func traffic(_ titles: [String], _ counts: KeyPath<ClusterHistory.Period, RequestCounts>)
+            -> [HTML]
+        {
+            [
+                chart(titles[0], number) { Double($0[keyPath: counts].requests) / $0.seconds },
+                chart(titles[1], number) { Double($0[keyPath: counts].errors) * 60 / $0.seconds },
+                chart(titles[2], { "\(number($0 * 1000)) ms" }) {
+                    $0[keyPath: counts].latency(ofShare: 0.99)
+                },
+            ]
+        }
+        let charts =
+            traffic(["Requests/s", "Errors/min", "Latency, p99"], \.counts)
+            + [chart("Free, raw", { Quantity.size(UInt64(min($0, 1e19))) }) { $0.freeBytes }]
+        let s3Charts = traffic(["S3 requests/s", "S3 errors/min", "S3 latency, p99"], \.s3Counts)
+        let s3: HTML =
+            hasS3
+            ? #"<div class="charts">\#(s3Charts)</div><small>Requests to all S3 gateways.</small>"#
+            : ""
         let body: HTML =
             periods.isEmpty
             ? "<p>The first figures appear in a few seconds.</p>"
             : """
-            <div class="charts">\(charts)</div><small>HTTP requests to all volume servers, with \
+            \(s3)<div class="charts">\(charts)</div><small>HTTP requests to all volume servers, with \
             replication, while this master has led. An error is a status of 500 or more.</small>
             """
         return Page.Section(id: "history", title: "Last 24 hours", body: body)

@@ -9,7 +9,7 @@ import ReplicaControl
 /// The master's HTML status page, which shows health issues and their remedies first.
 enum StatusPage {
     /// The prefixes that keep the query parameters of the page's tables apart, one per table.
-    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-", "b-"]
+    static let tables = ["", "s-", "c-", "m-", "j-", "a-", "r-", "u-", "b-", "g-"]
 
     /// The maximum number of settings whose usable space is among the key figures.
     private static let usableLimit = 3
@@ -69,10 +69,13 @@ enum StatusPage {
                 page.verdict = "All volumes are in SeaweedFS's shards"
             }
             if leader.health.isWarmingUp { page.verdict = "Checking replication" }
-            page.sections.insert(HistoryCharts.section(leader.view.history), at: 0)
+            let health = BucketHealth(leader)
+            page.sections.insert(
+                HistoryCharts.section(leader.view.history, hasS3: health.isInUse), at: 0)
             let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
             page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
-            if case let health = BucketHealth(leader), health.isInUse {
+            if health.isInUse {
+                GatewayList(leader.view.gateways).add(to: &page, address)
                 let issues = health.found.flatMap { issue, buckets in
                     buckets.map { ($0, issue.rawValue) }
                 }

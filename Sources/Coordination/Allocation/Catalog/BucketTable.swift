@@ -32,6 +32,9 @@ package struct BucketTable: Sendable, Hashable {
     /// The buckets that have a names volume, sorted.
     package var all: [BucketName] { volumes.filter { !$0.value.names.isEmpty }.keys.sorted() }
 
+    /// Whether no bucket has a names volume.
+    package var isEmpty: Bool { volumes.values.allSatisfy(\.names.isEmpty) }
+
     /// Returns the bucket to which a collection belongs, or `nil` for an ordinary collection.
     package func owner(of collection: String) -> BucketName? {
         guard let bucket = BucketName(dataCollection: collection) else {

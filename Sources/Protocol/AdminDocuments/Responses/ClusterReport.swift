@@ -84,6 +84,26 @@ package struct ClusterReport: Sendable, Codable {
         }
     }
 
+    /// An S3 gateway that is running, or has been recently.
+    package struct GatewayEntry: Sendable, Codable {
+        package var address: String
+        /// `up`, `awaited` by a new leader, `unresponsive` or `stopped`.
+        package var state: String
+        package var version, tlsMode: String?
+        /// When the first of its certificates expires, in Unix seconds.
+        package var certificateExpires: Int64?
+        /// When it last reported, in Unix seconds, if it is gone.
+        package var lastSeen: UInt64?
+
+        package init(address: String, state: String) {
+            self.address = address
+            self.state = state
+        }
+
+        /// The state as tables show it, which is in a server's words where those have one.
+        package var label: String { NodeState(rawValue: state)?.label ?? state }
+    }
+
     /// The runs of `weed backup` that have the same directory and selection of volumes.
     package struct BackupEntry: Sendable, Codable {
         package var directory: String
@@ -134,6 +154,7 @@ package struct ClusterReport: Sendable, Codable {
     package var buckets, bucketsWithoutSpare: Int?
     /// The addresses of the S3 gateways that have reported recently.
     package var gateways: [String]?
+    package var gatewayServers: [GatewayEntry]?
     package var freeBytes: UInt64?
     package var usable: [SpaceEntry]?
 

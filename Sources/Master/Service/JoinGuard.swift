@@ -1,0 +1,79 @@
+import Access
+import Allocation
+import Model
+import Pages
+import RPC
+import Sockets
+
+/// Keeps new volume servers that are not admitted out of a cluster that serves S3.
+///
+/// A server that joins receives private objects, which no key protects from it. Servers that joined
+/// earlier stay, because the cluster needs their replicas, and status names them instead.
+struct JoinGuard {
+    private let core: MasterCore
+
+    init(_ core: MasterCore) { self.core = core }
+
+    /// Whether the guard applies; an explicit `-guard.enforce` decides by itself, in either direction.
+    var isOn: Bool { core.policy.enforces == nil && GatewayRegistry(core).servesS3 }
+
+    /// Throws unless a server may send heartbeats from this caller's address.
+    func admit(_ server: ServerIdentity, from caller: Caller, on connection: ConnectionID)
+        async throws(RPCError)
+    {
+        guard !isAdmitted(caller) else { return }
+        let isConnected = core.shared.withLock {
+            $0.topology.server(id: server.id)?.link.connection == connection
+        }
+        guard !isConnected, isOn, await !knows(server, at: caller) else { return }
+        core.noteRefusal(of: caller)
+        throw RPCError(
+            code: .permissionDenied,
+            message: core.policy.refusal(of: caller, on: "master")
+                + "; a cluster that serves S3 takes no other new server")
+    }
+
+    private func isAdmitted(_ caller: Caller) -> Bool {
+        core.policy.grants(.join, to: caller) { core.masters.isMemberHost(caller.address) }
+    }
+
+    /// Returns whether the catalog has the server at the same address, and the caller can be that server.
+    ///
+    /// Status pages show ids, so an id proves little. It counts only together with the address, to which
+    /// all data is sent, and only for a server that was not admitted there: such a server may call from
+    /// another address, as behind NAT.
+    private func knows(_ server: ServerIdentity, at caller: Caller) async -> Bool {
+        let rows = core.newestCatalog.directories.values.filter { $0.url == server.url }
+        guard !rows.isEmpty, let host = PeerAddress(server.url)?.host else { return false }
+        if await HostTable().contains(caller.address, in: [host]) { return true }
+        return rows.contains { $0.serverID == server.id }
+            && !Resolver.shared.known(host).contains { isAdmitted(Caller($0)) }
+    }
+
+    /// The connected servers that only stay because they are known.
+    private var toleratedServers: [ServerNode] {
+        let outside = core.topology.sortedServers.filter {
+            !$0.link.host.isEmpty
+                && !isAdmitted(Caller($0.link.host, hasCertificate: $0.link.hasCertificate))
+        }
+        return outside.isEmpty || !isOn ? [] : outside
+    }
+
+    var issues: [HealthIssue] {
+        let servers = toleratedServers
+        guard let first = servers.first else { return [] }
+        let drain = PrintedCommand.weed("drain \(first.url.shellWord)", master: core.advertised)
+        return [
+            HealthIssue(
+                .attention,
+                "\(Quantity.count(servers.count, "volume server")) \(servers.count == 1 ? "is" : "are") "
+                    + "not admitted, but can receive S3 objects",
+                reasons: servers.map { "\($0.url) calls from \($0.link.host)" }.limited,
+                remedy:
+                    "If a server is yours, \(core.policy.remedy(on: "master")). Otherwise treat the objects "
+                    + "on it as disclosed, and see \"Remove a stranger's server\" in the manual, "
+                    + "which begins with: \(drain)"
+            )
+        ]
+    }
+}
