@@ -122,7 +122,7 @@ let package = Package(
                 "Access", "Allocation", "Bytes", "Digests", "Erasure", "Gateway", "HTTPClient",
                 "HTTPServer",
                 "Locks", "Log", "Model", "Needles", "Platform", "Raft", "RaftNode", "Shards",
-                "Volume", "WireMessages",
+                "Sockets", "Volume", "WireMessages",
             ],
             swiftSettings: checked,
             linkerSettings: [.unsafeFlags(["-sanitize=fuzzer,address", "-use-ld=lld"])]),

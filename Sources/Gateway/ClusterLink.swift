@@ -26,6 +26,8 @@ package final class ClusterLink: Sendable {
     private let access: AccessControl
     private let neighbor: Neighbor?
     private let clock = Stopwatch()
+    /// The volume servers that could not be reached, or have refused a request, since the last report.
+    private let suspects = Mutex<Set<String>>([])
     /// The source of tags, which must differ but need not be secret.
     private let generator = Mutex(SeededGenerator(seed: .random(in: .min ... .max)))
 
@@ -45,6 +47,10 @@ package final class ClusterLink: Sendable {
 
     package func close() { http.shutdown() }
 
+    private func suspect(_ server: String) {
+        suspects.withLock { if $0.count < GatewayReport.listLimit { $0.insert(server) } }
+    }
+
     private func message(_ request: HostRequest, to server: String) -> ClientRequest {
         let fields = request.encoded
         let payload = request.payload
@@ -62,6 +68,47 @@ package final class ClusterLink: Sendable {
         message.identity = server
         message.isSentOnce = !request.operation.isRepeatable
         return message
+    }
+}
+
+extension ClusterLink.OnLoop {
+    private static let probeTimeout = Duration.seconds(3)
+    /// The number of characters that a report keeps of a reason.
+    private static let reasonLimit = 300
+
+    func takeSuspects() -> Set<String> { link.suspects.withLock { exchange(&$0, with: []) } }
+
+    /// Tries the volume servers at once, and returns why the gateway cannot use some of them.
+    func probe(_ servers: [String]) async -> [String: String] {
+        await withTaskGroup(of: (String, String?).self) { group in
+            for server in servers {
+                group.addTask {
+                    let reason = await failure(of: server)
+                    return (server, reason.map { String($0.prefix(Self.reasonLimit)) })
+                }
+            }
+            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        }
+    }
+
+    /// Sends an empty request, for which a server that admits the gateway returns 400.
+    private func failure(of server: String) async -> String? {
+        let result = await withCheckedContinuation { continuation in
+            let head = ClientRequest.head(
+                "POST", HostRequest.path, to: server, headers: [("Content-Length", "0")])
+            var message = ClientRequest(address: server, head: head)
+            message.identity = server
+            message.timeout = Self.probeTimeout
+            link.http.send(message, on: loop) { continuation.resume(returning: $0) }
+        }
+        switch result {
+        case .failure(let error): return "\(error)"
+        case .success(let response) where response.status == 400: return nil
+        case .success(let response):
+            let reason =
+                response.head.header(AccessControl.refusalHeader) ?? String(buffer: response.body)
+            return "status \(response.status): \(reason)"
+        }
     }
 }
 
@@ -102,6 +149,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         }
         switch result {
         case .failure(let error):
+            link.suspect(server)
             // A connection that takes long to fail makes the server be asked last for a while.
             let hasNoEffect = error.isBeforeSending && !request.operation.isRepeatable
             throw BucketError(hasNoEffect ? .unavailable : .unknown, "\(error)")
@@ -116,6 +164,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
             if let kind = response.head.header(HostRequest.errorHeader) {
                 throw BucketError(BucketError.Kind(rawValue: kind) ?? .unknown, text)
             }
+            link.suspect(server)
             let reason = response.head.header(AccessControl.refusalHeader) ?? text
             let advice =
                 response.status == 400 ? "; buckets need release 0.6 on every volume server" : ""

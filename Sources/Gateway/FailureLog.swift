@@ -1,25 +1,59 @@
+import HTTPServer
 import Locks
 import Log
 
 /// Logs the failures that an operator can fix, at a rate that strangers cannot raise.
 final class FailureLog: Sendable {
-    /// The most lines for one error code in a minute.
+    /// The lines that share a limit; signed requests have their own, which strangers cannot use up.
+    private struct Kind: Hashable {
+        let code: String
+        let isSigned: Bool
+    }
+
+    private struct Minute {
+        let start = ContinuousClock.now
+        var messages: [Kind: Set<String>] = [:]
+    }
+
+    /// The most different messages of one kind in a minute.
     private static let limit = 20
+    /// The number of bytes at which a path or message is cut off.
+    private static let textLimit = 2048
 
     private let logger: Logger
-    private let state = Mutex((counts: [String: Int](), since: ContinuousClock.now))
+    private let minute = Mutex(Minute())
+    private let omitted = Atomic(0)
 
-    init(_ logger: Logger) { self.logger = logger.countingRepeats() }
+    init(_ logger: Logger) { self.logger = logger }
 
-    func note(_ error: S3Error) {
-        guard error.isOutage || error.code == S3Error.wrongSignatureCode else { return }
-        let count = state.withLock { state in
-            if .now > state.since + .seconds(60) { state = ([:], .now) }
-            state.counts[error.code, default: 0] += 1
-            return state.counts[error.code] ?? 0
+    /// Logs the first request with each message in a minute, so that a repeated one hides no other.
+    func note(_ error: S3Error, of request: HTTPRequest, by signer: Identity?) {
+        guard error.status >= 500 || error.code == S3Error.wrongSignatureCode else { return }
+        let kind = Kind(code: error.code, isSigned: signer != nil)
+        let message = Self.shortened(error.message)
+        let isFirst = minute.withLock { minute in
+            if .now > minute.start + .seconds(60) { minute = Minute() }
+            guard minute.messages[kind, default: []].count < Self.limit else { return false }
+            return minute.messages[kind, default: []].insert(message).inserted
         }
-        guard count <= Self.limit else { return }
+        guard isFirst else {
+            omitted.add(1, ordering: .relaxed)
+            return
+        }
+        var metadata = [
+            "code": error.code, "error": message, "method": Self.shortened("\(request.method)"),
+            "path": Self.shortened(request.path),
+        ]
+        metadata["user"] = signer?.name
+        if case let count = omitted.exchange(0, ordering: .relaxed), count > 0 {
+            metadata["omittedBefore"] = "\(count)"
+        }
         logger.warning(
-            "an S3 request has failed", metadata: ["code": error.code, "error": error.message])
+            error.status == 501 ? "an S3 request was refused" : "an S3 request has failed",
+            metadata: metadata)
+    }
+
+    private static func shortened(_ text: String) -> String {
+        String(decoding: text.utf8.prefix(textLimit), as: UTF8.self)
     }
 }

@@ -24,12 +24,17 @@ struct S3Error: Error, Equatable {
     }
     static func malformedXML(_ message: String) -> S3Error { S3Error(400, "MalformedXML", message) }
     static func denied(_ message: String) -> S3Error { S3Error(403, "AccessDenied", message) }
+    static func invalidKey(_ message: String) -> S3Error {
+        S3Error(403, "InvalidAccessKeyId", message)
+    }
 
     static func notImplemented(_ feature: String) -> S3Error {
         S3Error(501, "NotImplemented", "this gateway does not support \(feature)")
     }
 
     static let expired = denied("Request has expired")
+    static let clientHasLeft = S3Error(
+        400, "RequestTimeout", "the client has closed its connection before the response")
     static let wrongSignatureCode = "SignatureDoesNotMatch"
 
     /// Says what the gateway saw, but no value that may be a secret.

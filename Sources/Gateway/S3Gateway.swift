@@ -14,25 +14,32 @@ package final class S3Gateway: RequestHandler {
     private let cluster: ClusterLink
     private let shared: CallContext.Shared
     private let domains: [String]
-    private let failures: FailureLog
     private let metrics = GatewayMetrics()
     private let keys: Mutex<KeyRing>
 
     /// Creates a gateway; a request to a host below one of `domains` names its bucket there.
     package init(
         _ cluster: ClusterLink, _ cache: BucketCache, keys: KeyRing, domains: [String],
-        images: ImageProcessor?, logger: Logger
+        images: ImageProcessor?, transferBytes: UInt64, logger: Logger
     ) {
         self.cluster = cluster
-        shared = CallContext.Shared(cache: cache, images: images)
+        shared = CallContext.Shared(
+            cache: cache, images: images, memory: TransferMemory(limit: transferBytes),
+            failures: FailureLog(logger))
         self.keys = Mutex(keys)
         self.domains = domains.map { $0.lowercased() }.sorted { $0.count > $1.count }
-        failures = FailureLog(logger)
     }
 
     package func replaceKeys(with new: KeyRing) { keys.withLock { $0 = new } }
 
-    package func writeMetrics(to text: inout MetricsText) { metrics.write(to: &text) }
+    /// The keys in effect.
+    package var keyRing: KeyRing { keys.withLock { $0 } }
+
+    package func writeMetrics(to text: inout MetricsText) {
+        metrics.write(to: &text)
+        shared.memory.write(to: &text)
+        shared.images?.write(to: &text, prefix: "weed_s3_image")
+    }
 
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
@@ -45,7 +52,7 @@ package final class S3Gateway: RequestHandler {
             let response: S3Response
             do {
                 let begun = CallContext(
-                    try S3Call(request, domains: domains), stream, keys.withLock { $0 },
+                    try S3Call(request, domains: domains), stream, keyRing,
                     cluster.on(exchange.loop), shared)
                 context = begun
                 if request.hasHeader("origin") || request.method == .options {
@@ -55,10 +62,17 @@ package final class S3Gateway: RequestHandler {
                 operation = chosen
                 response = try await serve(chosen, begun)
             } catch {
-                response = failure(S3Error(error), context, id: exchange.fixRequestID())
+                // An unknown call is refused before its signature is read, but the logs name its sender.
+                if operation == nil { try? context?.authenticate() }
+                response = failure(S3Error(error), request, context, id: exchange.fixRequestID())
             }
             metrics.count(operation, status: response.status, since: start)
             if let signer = context?.signer { exchange.noteUser(signer.name) }
+            if let call = context?.call, let bucket = call.bucket,
+                call.isVirtualHost || operation == .postObject
+            {
+                exchange.noteObject(S3Call.loggedPath(bucket, call.name))
+            }
             exchange.respond(HTTPStatus(response.status), body: response.body) {
                 for header in response.headers { $0.add(name: header.name, header.value) }
                 for header in cors { $0.add(name: header.name, header.value) }
@@ -69,9 +83,11 @@ package final class S3Gateway: RequestHandler {
         }
     }
 
-    private func failure(_ error: S3Error, _ context: CallContext?, id: String?) -> S3Response {
+    private func failure(
+        _ error: S3Error, _ request: HTTPRequest, _ context: CallContext?, id: String?
+    ) -> S3Response {
         var error = error
-        failures.note(error)
+        shared.failures.note(error, of: request, by: context?.signer)
         // The text names the cluster's servers, which are no business of a stranger.
         if error.isOutage, context?.signer == nil {
             error.message = "the gateway's log has the reason"

@@ -1,36 +1,141 @@
 import Locks
+import Metrics
 
-/// Limits the memory that all transfers of a gateway hold.
+/// Limits the memory that a gateway's transfers hold, so that no caller can take all of it.
+///
+/// A caller may hold only a multiple of what is still free. It therefore gets much of an idle
+/// gateway, and however many requests it makes, some memory is left for the next caller.
 final class TransferMemory: Sendable {
-    /// What one request has reserved, which returns when the request releases it.
+    /// What one request holds, which returns when the request releases it.
     final class Share {
+        /// The size up to which a transfer counts as small.
+        private static let smallBytes: UInt64 = 64 << 10
+        /// The size of a download's pieces on a busy gateway.
+        private static let busyPieceBytes: UInt64 = 256 << 10
+        /// How long an upload that has stored a chunk waits for the memory of the next one.
+        private static let patience = Duration.seconds(10)
+
         private let memory: TransferMemory
         private var bytes: UInt64 = 0
-        /// Requests without a signature leave a quarter, so that a popular object cannot stop uploads.
-        var isSigned = false
+        var claimant: Claimant {
+            willSet { assert(bytes == 0, "memory returns to whoever took it") }
+        }
 
-        init(of memory: TransferMemory) { self.memory = memory }
+        init(of memory: TransferMemory, for claimant: Claimant) {
+            self.memory = memory
+            self.claimant = claimant
+        }
 
-        deinit { memory.used.withLock { [bytes] in $0 -= bytes } }
+        deinit { giveBack(bytes) }
 
-        func take(_ count: UInt64) throws {
-            // Large transfers leave a tenth, so that slow ones cannot keep small ones out.
-            let all = isSigned ? TransferMemory.limit : TransferMemory.limit / 4 * 3
-            let limit = count > 64 << 10 ? all / 10 * 9 : all
-            try memory.used.withLock { used in
-                guard used + count <= limit else {
-                    throw S3Error(503, "SlowDown", "the gateway has too many transfers")
-                }
-                used += count
+        /// The most bytes that a new download reads at a time, which are few once many transfers run.
+        var pieceLimit: UInt64 {
+            memory.state.withLock { [claimant, limit = memory.limit] state in
+                guard state.used >= limit / 8 else { return .max }
+                let fits = state.allows(
+                    Self.busyPieceBytes, to: claimant, of: limit, isFavored: false)
+                return fits ? Self.busyPieceBytes : Self.smallBytes
             }
-            bytes += count
+        }
+
+        /// Takes memory, or refuses the request at once.
+        func take(_ count: UInt64) throws {
+            guard takeIfFree(count, isFavored: bytes + count <= Self.smallBytes) else {
+                throw memory.refusal()
+            }
+        }
+
+        /// Takes memory for an upload that has stored chunks already, all of which a refusal would waste.
+        func takePatiently(_ count: UInt64) async throws {
+            let deadline = ContinuousClock.now + Self.patience
+            while !takeIfFree(count, isFavored: true) {
+                guard .now < deadline, (try? await Task.sleep(for: .milliseconds(20))) != nil else {
+                    throw memory.refusal()
+                }
+            }
+        }
+
+        func giveBack(_ count: UInt64) {
+            guard count > 0 else { return }
+            bytes -= count
+            memory.state.withLock { [claimant] in $0.add(-Int64(count), for: claimant) }
+        }
+
+        private func takeIfFree(_ count: UInt64, isFavored: Bool) -> Bool {
+            guard count > 0 else { return true }
+            let isTaken = memory.state.withLock { [claimant, limit = memory.limit] state in
+                guard state.allows(count, to: claimant, of: limit, isFavored: isFavored) else {
+                    return false
+                }
+                state.add(Int64(count), for: claimant)
+                return true
+            }
+            if isTaken { bytes += count }
+            return isTaken
         }
     }
 
-    private static let limit: UInt64 = 1 << 30
+    private struct State {
+        // Each weight is the multiple of the free memory that one holder may have.
+        /// One address of a public group gets half of an idle gateway.
+        private static let addressWeight: UInt64 = 1
+        /// A public group gets three quarters.
+        private static let publicWeight: UInt64 = 3
+        /// The clients that have a key get fifteen sixteenths.
+        private static let keyWeight: UInt64 = 15
+        /// Small transfers and uploads under way get more, so that large new ones cannot stop them.
+        private static let favor: UInt64 = 4
 
-    private let used = Mutex<UInt64>(0)
+        private(set) var used: UInt64 = 0
+        private var groups: [Claimant.Group: UInt64] = [:]
+        private var addresses: [Claimant: UInt64] = [:]
 
-    /// The most bytes that a new download reads at a time, which are few once many transfers run.
-    var pieceLimit: UInt64 { used.withLock { $0 } < Self.limit / 8 ? .max : 256 << 10 }
+        func allows(_ count: UInt64, to claimant: Claimant, of limit: UInt64, isFavored: Bool)
+            -> Bool
+        {
+            guard used + count <= limit else { return false }
+            let room = (limit - used - count) * (isFavored ? Self.favor : 1)
+            let ofGroup = groups[claimant.group, default: 0] + count
+            guard claimant.isPublic else { return ofGroup <= room * Self.keyWeight }
+            return ofGroup <= room * Self.publicWeight
+                && addresses[claimant, default: 0] + count <= room * Self.addressWeight
+        }
+
+        mutating func add(_ change: Int64, for claimant: Claimant) {
+            func changed(_ bytes: UInt64?) -> UInt64? {
+                let sum = UInt64(Int64(bytes ?? 0) + change)
+                return sum > 0 ? sum : nil
+            }
+            used = changed(used) ?? 0
+            groups[claimant.group] = changed(groups[claimant.group])
+            if claimant.isPublic { addresses[claimant] = changed(addresses[claimant]) }
+        }
+    }
+
+    private let limit: UInt64
+    private let state = Mutex(State())
+    private let refusals = Atomic<UInt64>(0)
+
+    init(limit: UInt64) { self.limit = limit }
+
+    var used: UInt64 { state.withLock { $0.used } }
+
+    private func refusal() -> S3Error {
+        refusals.add(1, ordering: .relaxed)
+        return S3Error(
+            503, "SlowDown",
+            "this caller's transfers have used their share of the gateway's -transferMemoryMB")
+    }
+
+    func write(to text: inout MetricsText) {
+        text.gauge("weed_s3_transfer_bytes", "Memory that the gateway's transfers hold.") {
+            $0.add(used)
+        }
+        text.gauge("weed_s3_transfer_limit_bytes", "The most memory that they may hold.") {
+            $0.add(limit)
+        }
+        text.counter("weed_s3_transfers_refused_total", "Requests that found no memory.") {
+            $0.add(refusals.load(ordering: .relaxed))
+        }
+    }
 }

@@ -8,22 +8,16 @@ import Sockets
 package struct Upkeep: Sendable {
     /// The number of noted files after which further buckets wait for the next round.
     private static let notedLimit = 1 << 22
-    private static let reportInterval = Duration.seconds(5)
     private static let recallDelay = Duration.seconds(30)
 
-    private let address: String
     private let cluster: ClusterLink.OnLoop
     private let cache: BucketCache
     private let interval: Duration
     private let logger: Logger
-    private let hasFailedReload: @Sendable () -> Bool
 
     package init(
-        _ cluster: ClusterLink.OnLoop, _ cache: BucketCache, address: String, interval: Duration,
-        logger: Logger, hasFailedReload: @escaping @Sendable () -> Bool
+        _ cluster: ClusterLink.OnLoop, _ cache: BucketCache, interval: Duration, logger: Logger
     ) {
-        self.hasFailedReload = hasFailedReload
-        self.address = address
         self.cluster = cluster
         self.cache = cache
         self.interval = interval
@@ -71,7 +65,7 @@ package struct Upkeep: Sendable {
         while interval > .zero, (try? await cluster.sleep(period)) != nil {
             var sweeps: [Sweep] = []
             var noted = 0
-            let flagged = Set(await announce()?.buckets ?? [])
+            let flagged = Set((try? await cluster.ask(LeaderRequest(.report)))?.buckets ?? [])
             for name in (try? await BucketLife.all(cluster)) ?? [] where noted < Self.notedLimit {
                 await attempt(name, "swept") {
                     let bucket = Bucket(name, cluster, cache)
@@ -97,23 +91,16 @@ package struct Upkeep: Sendable {
     }
 
     /// Tells the leader of this gateway, and each new leader all findings, until the task is cancelled.
-    package func report() async {
+    package func report(through reporter: StatusReporter) async {
         var term = UInt64?.none
         var recall = Task<Void, Never>?.none
         repeat {
-            guard let reply = await announce(), reply.key != term else { continue }
+            guard let reply = await reporter.report(), reply.key != term else { continue }
             term = reply.key
             recall?.cancel()
             recall = cluster.loop.spawn { await recallFindings() }
-        } while (try? await cluster.sleep(Self.reportInterval)) != nil
+        } while (try? await cluster.sleep(StatusReporter.interval)) != nil
         recall?.cancel()
-    }
-
-    private func announce() async -> LeaderReply? {
-        var request = LeaderRequest(.report)
-        request.gateway = address
-        request.hasFailedReload = hasFailedReload()
-        return try? await cluster.ask(request)
     }
 
     /// Reports on each bucket once, and returns to those that cannot be read yet.

@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test(arguments: ["read", "Read:", "Read:a*b", "Read:pics/folder/", "Read:/a"])
+    @Test(arguments: ["read", "Read:", "Read:*/folder/", "Read:pics/folder/", "Read:/a"])
     func anActionThatCouldBeMisreadIsRefused(action: String) {
         #expect(Identity.Grant(action) == nil)
     }
@@ -53,7 +53,7 @@ import Testing
     ])
     func aBadKeyFileIsRefusedWithoutQuotingASecret(identity: String) {
         let error = #expect(throws: KeyRing.Invalid.self) {
-            try KeyRing(json: #"{"identities": [\#(identity)]}"#)
+            try KeyRing(json: #"{"identities": [\#(identity)]}"#) { _ in nil }
         }
         #expect(error?.description.contains("hidden") == false)
     }

@@ -11,24 +11,28 @@ import Testing
         "reader": ["Read:pics"], "writer": ["Write:pics"], "lister": ["List"],
         "owner": ["Admin:pi*"], "admin": ["Admin"],
         "folder": ["Admin:pics/a/*"], "stranger": ["Admin:pic", "Admin:pics2"], "nobody": [],
+        "acl": ["ReadAcp:pics", "WriteAcp:pics"],
+        "policy": ["PutBucketPolicy", "DeleteBucketPolicy"],
+        "remover": ["DeleteBucket:pics"], "pattern": ["Read:*/a/?"],
     ]
 
     /// Each request with the keys that allow it, besides `owner` and `admin`; a policy can allow those with `public`.
     private static let table = [
-        "GET /": "reader writer lister folder stranger",
-        "PUT /pics": "", "DELETE /pics": "",
-        "HEAD /pics": "reader writer lister folder public",
-        "GET /pics?location": "reader writer lister folder public",
-        "OPTIONS /pics/b": "reader writer lister folder stranger nobody",
+        "GET /": "reader writer lister folder stranger acl policy remover pattern",
+        "PUT /pics": "", "DELETE /pics": "remover",
+        "HEAD /pics": "reader writer lister folder acl policy remover pattern public",
+        "GET /pics?location": "reader writer lister folder acl policy remover pattern public",
+        "OPTIONS /pics/b": "reader writer lister folder stranger nobody acl policy remover pattern",
         "GET /pics?policy": "", "PUT /pics?lifecycle": "", "DELETE /pics?cors": "",
-        "GET /pics?acl": "reader", "GET /pics/a/b?acl": "reader folder",
-        "PUT /pics/b?acl": "writer", "PUT /pics?acl": "",
+        "PUT /pics?policy": "policy", "DELETE /pics?policy": "policy",
+        "GET /pics?acl": "reader acl", "GET /pics/a/b?acl": "reader folder acl pattern",
+        "PUT /pics/b?acl": "writer acl", "PUT /pics?acl": "acl",
         "GET /pics": "lister public", "GET /pics?prefix=a/": "lister folder public",
         "GET /pics?prefix=a": "lister public",
         "GET /pics?versions": "lister", "GET /pics?uploads": "lister",
         "POST /pics?delete": "writer folder",
-        "GET /pics/b": "reader", "HEAD /pics/a/b": "reader folder public",
-        "GET /pics/a/b?tagging": "reader folder",
+        "GET /pics/b": "reader", "HEAD /pics/a/b": "reader folder pattern public",
+        "GET /pics/a/b?tagging": "reader folder pattern",
         "PUT /pics/b": "writer", "PUT /pics/a/b": "writer folder",
         "DELETE /pics/a/b": "writer folder", "POST /pics": "writer",
         "PUT /pics/a/b?x-amz-copy-source=pics/b": "",
@@ -75,6 +79,35 @@ import Testing
             let expected = allowed.contains(key[...]) || (isPublic && allowed.contains("public"))
             #expect(try allows(line, key, isPublic: isPublic) == expected, "\(line)")
         }
+    }
+
+    @Test(
+        arguments: [
+            (["Read"], nil), (["Write", "Read:pics"], nil), (["Read", "List:pics/a/*"], ["pics"]),
+            (["Admin:mo*"], ["more"]),
+        ] as [([String], [String]?)])
+    func anAnonymousCallerSeesOnlyTheBucketsThatItMayList(actions: [String], seen: [String]?) throws
+    {
+        let identity = Identity(
+            name: "anonymous", grants: actions.compactMap { Identity.Grant($0) })
+        let isAllowed = (try? identity.authorize(.listBuckets, call("GET /"))) != nil
+        let buckets = ["more", "pics"].compactMap { BucketName($0) }.filter(identity.sees)
+        #expect((isAllowed ? buckets.map(\.description) : nil) == seen)
+    }
+
+    /// SeaweedFS 4.48 gives the same results; a path without a name is a call for the bucket.
+    @Test(arguments: [
+        ("p?cs/*", "pics/a/b", true), ("p?cs", "pics/a", false), ("p?cs", "pics/", true),
+        ("*/a/*", "pics/a/b", true), ("*/a/*", "pics/x", false), ("*/a/*", "pics/", false),
+        ("pics/*b", "pics/a/b", true), ("pics/*b", "pics/b/a", false), ("*cs", "pics/", true),
+        ("*cs", "pics/x", false), ("pics/*.jpg", "pics/a.jpg.jpg", true),
+        ("pics/*.jpg", "more/a.jpg", false),
+    ])
+    func wildcards(pattern: String, path: String, isCovered: Bool) throws {
+        let scope = try #require(Scope(Array(pattern.utf8)))
+        let bucket = try #require(BucketName(String(path.prefix(4))))
+        #expect(scope.covers(bucket, Array(path.utf8.dropFirst(5)), isListing: false) == isCovered)
+        #expect(scope.touches(bucket) || !isCovered)
     }
 
     @Test func aPolicyOpensTheSourceOfACopyButNotItsTarget() throws {

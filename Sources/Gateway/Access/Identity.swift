@@ -7,47 +7,63 @@ struct Identity: Sendable {
         case read = "Read"
         case write = "Write"
         case list = "List"
-        // SeaweedFS's files may name these, which no call of this gateway needs.
-        case tagging = "Tagging"
+        // Each of these allows only the calls of its name, as in SeaweedFS.
         case readACL = "ReadAcp"
         case writeACL = "WriteAcp"
+        case deleteBucket = "DeleteBucket"
+        case putPolicy = "PutBucketPolicy"
+        case deletePolicy = "DeleteBucketPolicy"
+        /// No call needs this right, which only makes the bucket known to its holder.
+        case tagging = "Tagging"
+
+        /// SeaweedFS's actions for object lock, which the gateway refuses to everyone.
+        static let unsupported: Set<Substring> = [
+            "BypassGovernanceRetention", "GetObjectRetention", "PutObjectRetention",
+            "GetObjectLegalHold", "PutObjectLegalHold", "GetBucketObjectLockConfiguration",
+            "PutBucketObjectLockConfiguration",
+        ]
     }
 
     /// One action of a key file, such as `Read`, `Read:photos` or `Read:photos/2026/*`.
-    struct Grant: Sendable {
+    struct Grant: Sendable, CustomStringConvertible {
         static let advice =
             "write Admin, Read, Write or List, optionally followed by :bucket or :bucket/prefix*"
 
         let right: Right
-        /// The `bucket/name` that the grant covers, or the beginning of all those.
-        var path: [UInt8] = []
-        var isPrefix = true
+        var scope = Scope.prefix([])
+
+        var description: String { "\(right.rawValue):\(scope)" }
     }
 
     static let nobody = Identity(name: "anonymous", grants: [])
 
     let name: String
     let grants: [Grant]
+    /// The Unix second from which the key is refused.
+    var expiresAt = Int64.max
+    /// A number that tells the key from the others, also after a reload.
+    var keyID = 0
 
     /// Returns whether the identity has a right to an object, to a listing's prefix, or to a whole bucket.
     func may(_ right: Right, _ bucket: BucketName, _ name: [UInt8] = []) -> Bool {
-        grants.contains { grant in
-            guard grant.right == right || grant.right == .admin else { return false }
-            if grant.path.isEmpty { return true }
-            let path = Array("\(bucket)/".utf8) + name
-            return grant.isPrefix
-                ? path.starts(with: grant.path) : path == grant.path && right != .list
+        grants.contains {
+            ($0.right == right || $0.right == .admin)
+                && $0.scope.covers(bucket, name, isListing: right == .list)
         }
     }
 
     /// Returns whether the identity has a right, by default any, to some part of a bucket.
     func knows(_ bucket: BucketName, by right: Right? = nil) -> Bool {
-        let path = Array("\(bucket)/".utf8)
-        return grants.contains {
-            [right ?? $0.right, .admin].contains($0.right)
-                && (path.starts(with: $0.path) || $0.path.starts(with: path))
+        grants.contains {
+            [right ?? $0.right, .admin].contains($0.right) && $0.scope.touches(bucket)
         }
     }
+
+    /// Returns whether the list of buckets shows a bucket to the identity.
+    func sees(_ bucket: BucketName) -> Bool { knows(bucket, by: rightToSeeBuckets) }
+
+    /// Strangers need `List`, because a bucket's name may be the only secret in a public link.
+    private var rightToSeeBuckets: Right? { name == Self.nobody.name ? .list : nil }
 
     func require(_ right: Right, _ bucket: BucketName, _ name: [UInt8] = []) throws {
         guard may(right, bucket, name) else { throw refusal(right, bucket) }
@@ -62,8 +78,10 @@ struct Identity: Sendable {
     /// `everyone` has the grants of the policy of the bucket that the call reads.
     func authorize(_ operation: Operation, _ request: S3Call, everyone: Identity = .nobody) throws {
         guard let bucket = request.bucket else {
-            guard !grants.isEmpty else {
-                throw S3Error.denied("\(name) has no action in the gateway's key file")
+            let right = rightToSeeBuckets
+            guard grants.contains(where: { [right ?? $0.right, .admin].contains($0.right) }) else {
+                let missing = right.map { "lacks the action \($0.rawValue)" } ?? "has no action"
+                throw S3Error.denied("\(name) \(missing) in the gateway's key file")
             }
             return
         }
@@ -71,6 +89,11 @@ struct Identity: Sendable {
         case .preflight: break
         case .listObjects where everyone.may(.list, bucket, request.bytes("prefix")): break
         case .getObject where everyone.may(.read, bucket, request.name): break
+        case .getACL where may(.readACL, bucket, request.name): break
+        case .putACL where may(.writeACL, bucket, request.name): break
+        case .deleteBucket where may(.deleteBucket, bucket): break
+        case .putSetting where Setting(request) == .policy && may(.putPolicy, bucket): break
+        case .deleteSetting where Setting(request) == .policy && may(.deletePolicy, bucket): break
         case .listBuckets, .headBucket, .getDefault:
             guard knows(bucket) || everyone.knows(bucket) else { throw refusal(.read, bucket) }
         case .deleteObjects:
@@ -103,16 +126,7 @@ extension Identity.Grant {
         }
         self.init(right: right)
         guard parts.count == 2 else { return }
-        path = Array(parts[1])
-        if path.last == UInt8(ascii: "*") {
-            path.removeLast()
-        } else if path.contains(UInt8(ascii: "/")) {
-            isPrefix = false
-        } else {
-            path.append(UInt8(ascii: "/"))
-        }
-        guard !path.contains(UInt8(ascii: "*")), path.first != UInt8(ascii: "/"),
-            isPrefix || path.last != UInt8(ascii: "/")
-        else { return nil }
+        guard let scope = Scope(Array(parts[1])) else { return nil }
+        self.scope = scope
     }
 }

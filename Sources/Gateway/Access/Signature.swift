@@ -10,6 +10,8 @@ struct Signature {
     static let emptyDigest = HashFunction.sha256.digest([]).hex
 
     let identity: Identity
+    /// Whether the signature is in the URL, so that its sender need not have the key.
+    let isPresigned: Bool
     private let key: SigningKey
     private let time: String
     /// The last signature, to which that of the body's next chunk is chained.
@@ -22,6 +24,7 @@ struct Signature {
                 ?? SignatureClaim(headerOf: call)
         else { return nil }
         (identity, key) = try claim.signer(in: keys)
+        isPresigned = claim.isPresigned
         time = claim.time
         try claim.checkTime(now: now)
         previous = key.sign(

@@ -19,6 +19,8 @@ struct SignatureClaim {
     /// What the signature says of the body if no header does.
     private(set) var defaultPayload: String?
 
+    var isPresigned: Bool { lifetime != nil }
+
     /// Reads the parameters of a URL, or the fields of a form.
     init?(parameters: (String) -> String?) throws {
         guard let algorithm = parameters("X-Amz-Algorithm") else { return nil }

@@ -12,7 +12,7 @@ final class BodyStream: BodySink, RawBody {
     /// The unread bytes at which the connection pauses.
     private static let bufferLimit = 256 << 10
 
-    private let exchange: Exchange
+    let exchange: Exchange
     private var pieces: ArraySlice<ByteBuffer> = []
     private var buffered = 0
     private var hasBegun = false
@@ -28,8 +28,6 @@ final class BodyStream: BodySink, RawBody {
         hasBegun = true
         outcome = .success(())
     }
-
-    var isEncrypted: Bool { exchange.isEncrypted }
 
     func next() async throws -> ByteBuffer? {
         if !Swift.exchange(&hasBegun, with: true) {

@@ -17,24 +17,36 @@ final class CheckedBody: ObjectSource {
     private var pending = ByteBuffer()
     private var sha256: RunningDigest?
     private var checksum: BodyChecksum?
+    private let memory: TransferMemory.Share
+    /// The memory of the bytes that ``read(_:)`` is collecting, or has last returned.
+    private var held = 0
+    /// Whether the reader has asked for more than its first bytes, and so has stored those.
+    private var isUnderWay = false
 
     /// Takes content that has no framing of its own, such as the file of a form.
-    init(_ raw: any RawBody, of call: S3Call, lengths: ClosedRange<UInt64>) throws {
+    init(
+        _ raw: any RawBody, of call: S3Call, lengths: ClosedRange<UInt64>,
+        in memory: TransferMemory.Share
+    ) throws {
         if let md5 = call["content-md5"], Base64.decode(md5)?.count != 16 {
             throw S3Error(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
         }
         self.call = call
         self.raw = raw
         self.lengths = lengths
+        self.memory = memory
         // The checksum in a completion is that of the object.
         guard call.http.method != .post || call.name.isEmpty || raw is FormBody else { return }
         checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
     }
 
-    convenience init(_ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64)
+    convenience init(
+        _ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64,
+        in memory: TransferMemory.Share
+    )
         throws
     {
-        try self.init(raw, of: call, lengths: 0...limit)
+        try self.init(raw, of: call, lengths: 0...limit, in: memory)
         var length = call.http.isChunked ? nil : call.http.contentLength ?? 0
         switch call["x-amz-content-sha256"] ?? Signature.unsignedPayload {
         case Signature.unsignedPayload: break
@@ -70,21 +82,43 @@ final class CheckedBody: ObjectSource {
             "the content of this request must have \(lengths.lowerBound) to \(length) bytes")
     }
 
+    /// Collects bytes in a buffer that grows as they arrive, so that a slow client holds little.
+    ///
+    /// The caller must have released the bytes of the previous call.
     func read(_ count: Int) async throws -> ByteBuffer {
+        memory.giveBack(UInt64(exchange(&held, with: 0)))
+        isUnderWay = received > 0
         var bytes = ByteBuffer()
         while case let left = count - bytes.readableBytes, left > 0 {
-            if pending.readableBytes == 0 { pending = try await raw.next() ?? ByteBuffer() }
+            if pending.readableBytes == 0 {
+                // A used piece would keep the connection's whole receive buffer during the wait.
+                pending = ByteBuffer()
+                pending = try await raw.next() ?? ByteBuffer()
+            }
             guard pending.readableBytes > 0,
                 let piece = pending.readSlice(length: min(left, pending.readableBytes))
             else { break }
             received += UInt64(piece.readableBytes)
             sha256?.update(piece.readableBytesSpan)
             checksum?.update(piece)
+            try await hold(bytes.readableBytes + piece.readableBytes, of: count)
             if piece.readableBytes == count { return piece }
-            bytes.reserveCapacity(minimumWritableBytes: left)
+            bytes.reserveCapacity(minimumWritableBytes: held - bytes.readableBytes)
             bytes.writeImmutableBuffer(piece)
         }
         return bytes
+    }
+
+    /// Takes the memory for `arrived` bytes, in doubling steps so that few of them are copied twice.
+    private func hold(_ arrived: Int, of count: Int) async throws {
+        guard arrived > held else { return }
+        let size = min(count, 1 << (Int.bitWidth - (arrived - 1).leadingZeroBitCount))
+        if isUnderWay {
+            try await memory.takePatiently(UInt64(size - held))
+        } else {
+            try memory.take(UInt64(size - held))
+        }
+        held = size
     }
 
     func verify(md5: [UInt8]) async throws -> [ObjectHeader] {

@@ -74,7 +74,11 @@ final class ChunkedBody: RawBody {
     }
 
     private func fill() async throws -> Bool {
-        if pending.readableBytes == 0 { pending = try await raw.next() ?? ByteBuffer() }
+        if pending.readableBytes == 0 {
+            // A used piece would keep the connection's whole receive buffer during the wait.
+            pending = ByteBuffer()
+            pending = try await raw.next() ?? ByteBuffer()
+        }
         return pending.readableBytes > 0
     }
 

@@ -17,7 +17,7 @@ struct BucketCalls {
     static func listAll(_ context: CallContext) async throws -> S3Response {
         let query = context.call.query
         let all = try await BucketLife.all(context.cluster).filter {
-            context.identity.knows($0) && $0.description.hasPrefix(query["prefix"] ?? "")
+            context.identity.sees($0) && $0.description.hasPrefix(query["prefix"] ?? "")
                 && $0.description > query["continuation-token"] ?? ""
         }
         let names = all.prefix(try context.call.number("max-buckets", in: 1...10_000) ?? .max)
@@ -89,6 +89,19 @@ struct BucketCalls {
         return .noContent
     }
 
+    /// Logs each object of a batch delete, which the request's own line does not name.
+    private func log(_ deletes: some Sequence<(XMLTree, Result<Void, S3Error>)>) {
+        let accessLog = context.exchange.batchLog(of: context.call.http, user: context.signer?.name)
+        for (object, result) in deletes {
+            let error: S3Error? = if case .failure(let error) = result { error } else { nil }
+            if let error {
+                context.shared.failures.note(error, of: context.call.http, by: context.signer)
+            }
+            let name = object.all("Key")[0].bytes.prefix(S3Call.nameLimit)
+            accessLog?(S3Call.loggedPath(bucket.name, Array(name)), error?.status ?? 204)
+        }
+    }
+
     func deleteObjects() async throws -> S3Response {
         _ = try await head()
         let document = try await context.document("Delete")
@@ -111,6 +124,7 @@ struct BucketCalls {
             try await BucketObject(name, in: bucket).delete(
                 if: Conditions(match: object["ETag"]).require)
         }
+        log(zip(objects, results))
         // Clients repeat a failed request, but not the failed names of a successful one.
         for case .failure(let error) in results where error.status == 503 { throw error }
         let isQuiet = document["Quiet"] == "true"

@@ -14,9 +14,15 @@ final class CallContext {
         let cache: BucketCache
         let images: ImageProcessor?
         let settings = SettingsCache()
-        let memory = TransferMemory()
+        let memory: TransferMemory
+        let failures: FailureLog
 
-        init(cache: BucketCache, images: ImageProcessor?) {
+        init(
+            cache: BucketCache, images: ImageProcessor?, memory: TransferMemory,
+            failures: FailureLog
+        ) {
+            self.memory = memory
+            self.failures = failures
             self.cache = cache
             self.images = images
         }
@@ -27,13 +33,13 @@ final class CallContext {
     private static let documentLimit: UInt64 = 4 << 20
 
     let call: S3Call
-    let keys: KeyRing
+    private let keys: KeyRing
     let shared: Shared
     let memory: TransferMemory.Share
     let cluster: ClusterLink.OnLoop
     private let stream: BodyStream
     /// Who has signed the request, in whichever way.
-    private(set) var signer: Identity? { didSet { memory.isSigned = signer != nil } }
+    private(set) var signer: Identity?
     private var signature: Signature?
     private var form: (body: FormBody, lengths: ClosedRange<UInt64>)?
 
@@ -46,25 +52,41 @@ final class CallContext {
         self.keys = keys
         self.cluster = cluster
         self.shared = shared
-        memory = TransferMemory.Share(of: shared.memory)
+        memory = TransferMemory.Share(
+            of: shared.memory, for: Claimant(address: stream.exchange.remoteIP))
     }
 
-    var identity: Identity { signer ?? keys.anonymous }
+    var exchange: Exchange { stream.exchange }
+    var identity: Identity { signer ?? anonymous }
+    /// What a request without a signature may do.
+    var anonymous: Identity { keys.anonymous(at: now) }
+    private var now: Int64 { Int64(cluster.wallClock / 1000) }
 
     /// Verifies the signature in the request's head, if it has one.
     func authenticate() throws {
-        let now = Int64(cluster.wallClock / 1000)
+        let now = now
         signature = try Signature(call, keys, now: now)
-        signer = try signature?.identity ?? LegacyURL.signer(of: call, keys, now: now)
+        try accept(
+            signature?.identity ?? LegacyURL.signer(of: call, keys, now: now),
+            isPresigned: signature?.isPresigned ?? true, now: now)
+    }
+
+    /// Takes the owner of a verified signature for the caller, unless its key has expired.
+    private func accept(_ owner: Identity?, isPresigned: Bool, now: Int64) throws {
+        guard let owner else { return }
+        guard now < owner.expiresAt else {
+            throw S3Error.invalidKey("the access key has expired, as the gateway's key file says")
+        }
+        signer = owner
+        memory.claimant.group = isPresigned ? .presigned(owner.keyID) : .signed(owner.keyID)
     }
 
     /// Reads a form up to its file, and verifies its policy, if it has one.
     func authenticateForm(for bucket: BucketName) async throws {
         let body = try await FormBody(stream, type: call["content-type"] ?? "")
         try call.adopt(body.fields)
-        let policy = try FormPolicy(
-            body.fields, for: bucket, keys, now: Int64(cluster.wallClock / 1000))
-        signer = policy?.identity
+        let policy = try FormPolicy(body.fields, for: bucket, keys, now: now)
+        try accept(policy?.identity, isPresigned: true, now: now)
         form = (body, policy?.lengths ?? 0...Self.contentLimit)
     }
 
@@ -76,24 +98,21 @@ final class CallContext {
 
     /// The URL of the object, as the client reaches it.
     var location: String {
-        let isSecure = stream.isEncrypted || call.sentHeaders["x-forwarded-proto"] == "https"
+        let isSecure = exchange.isEncrypted || call.sentHeaders["x-forwarded-proto"] == "https"
         let bucket = call.isVirtualHost ? "" : "/\(call.bucket?.description ?? "")"
         return
             "\(isSecure ? "https" : "http")://\(call.sentHeaders["host"] ?? "")\(bucket)/"
             + PercentEncoding.path(call.name)
     }
 
-    /// Reserves the memory for passing on content of this length.
+    /// Takes the memory for passing on stored content of this length, which is about to be fetched.
     func reserve(forContent length: UInt64) throws {
         try memory.take(min(length, 1 << UInt64(shared.cache.settings.chunkBits)))
     }
 
     func content() throws -> CheckedBody {
-        let body =
-            try form.map { try CheckedBody($0.body, of: call, lengths: $0.lengths) }
-            ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit)
-        try reserve(forContent: body.length)
-        return body
+        try form.map { try CheckedBody($0.body, of: call, lengths: $0.lengths, in: memory) }
+            ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit, in: memory)
     }
 
     /// Reads a body that is an XML document with this root.
@@ -102,17 +121,19 @@ final class CallContext {
     }
 
     func body(limit: UInt64) async throws -> [UInt8] {
-        let body = try CheckedBody(stream, of: call, signature, limit: limit)
-        try memory.take(4 * body.length)
-        let bytes = Array(try await body.read(Int(body.length)).readableBytesView)
+        let body = try CheckedBody(stream, of: call, signature, limit: limit, in: memory)
+        let buffer = try await body.read(Int(body.length))
+        // The copy and the parsed document take about three times as much again.
+        try memory.take(3 * UInt64(buffer.readableBytes))
+        let bytes = Array(buffer.readableBytesView)
         _ = try await body.verify(md5: HashFunction.md5.digest(bytes))
         return bytes
     }
 
     /// Opens the source of a copy, or returns `nil` if the call is none.
-    func copySource(allowsRange: Bool = false) async throws -> ObjectReader? {
+    func copySource(allowsRange: Bool = false) async throws -> CopySource? {
         guard let source = try call.copySource() else { return nil }
-        return try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
+        let reader = try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
             try sourceConditions.require(record)
             var range = 0..<record.size
             if let text = call["x-amz-copy-source-range"] {
@@ -134,6 +155,7 @@ final class CallContext {
             for _ in 0..<2 { try reserve(forContent: UInt64(range.count)) }
             return range
         }
+        return CopySource(reader, until: exchange.inputEnd)
     }
 
     var sourceConditions: Conditions { Conditions(call, prefix: "x-amz-copy-source-") }

@@ -14,18 +14,23 @@ struct ReadCall {
     private var call: S3Call { context.call }
 
     func get() async throws -> S3Response {
-        guard call.http.hasQuery, let resize = Resize(call.query.items),
+        guard call.http.hasQuery, var resize = Resize(call.query.items),
             let images = context.shared.images
         else { return try await getAsStored() }
+        resize.mayEnlarge = context.signer != nil
         let record = try await object.head()
-        try context.reserve(forContent: record.size)
+        let claimant = context.memory.claimant
+        let caller = ImageCaller(
+            group: claimant.group, client: claimant, isPublic: claimant.isPublic
+        ) { [inputEnd = context.exchange.inputEnd] in inputEnd.isReached }
         switch try await Thumbnail(
-            of: record, in: object.bucket, resize, images, on: context.cluster.loop)
+            of: record, in: object.bucket, resize, images, for: caller, on: context.cluster.loop)
         {
         case .made(let description, let bytes):
             var (response, range) = try head(of: description)
-            try context.memory.take(UInt64(range.count))
             if !range.isEmpty {
+                // Even a short range keeps the whole image in memory.
+                try context.memory.take(UInt64(bytes.readableBytes))
                 var part = bytes.getSlice(
                     at: bytes.readerIndex + Int(range.lowerBound), length: range.count)
                 response.body = .stream(
@@ -71,7 +76,7 @@ struct ReadCall {
 
     private func getAsStored() async throws -> S3Response {
         var response = S3Response()
-        let pieceLimit = context.shared.memory.pieceLimit
+        let pieceLimit = context.memory.pieceLimit
         let reader = try await object.get(pieceLimit: pieceLimit) { record in
             let range: Range<UInt64>
             (response, range) = try head(of: record)

@@ -10,9 +10,7 @@ struct SettingCalls {
     let bucket: Bucket
 
     private var call: S3Call { context.call }
-    private var setting: Setting {
-        Setting.allCases.first { call.query[$0.rawValue] != nil } ?? .policy
-    }
+    private var setting: Setting { Setting(call) }
 
     private func requireSubject() async throws {
         if call.name.isEmpty {
@@ -61,7 +59,7 @@ struct SettingCalls {
 
     private func isPublic() async throws -> Bool {
         let everyone = try await context.settings(of: bucket.name).everyone
-        return [everyone, context.keys.anonymous].contains { $0.may(.read, bucket.name, call.name) }
+        return [everyone, context.anonymous].contains { $0.may(.read, bucket.name, call.name) }
     }
 
     /// Throws unless a canned ACL asks for what is the case.

@@ -15,7 +15,7 @@ enum Thumbnail {
 
     init(
         of record: NameRecord, in bucket: Bucket, _ resize: Resize, _ images: ImageProcessor,
-        on loop: Loop
+        for caller: ImageCaller, on loop: Loop
     ) async throws {
         @Sendable func read(_ range: Range<UInt64>) async throws -> ByteBuffer {
             try await ObjectReader(range, of: record, in: bucket).next() ?? ByteBuffer()
@@ -36,7 +36,7 @@ enum Thumbnail {
         }
         let version = ImageVersion(file: file, checksum: 0, writtenAt: record.tag, isChunked: false)
         let outcome = await withCheckedContinuation { waiter in
-            images.submit(.resize(resize, format), source: source, version: version) {
+            images.submit(.resize(resize, format), source: source, version: version, for: caller) {
                 waiter.resume(returning: $0)
             }
         }
@@ -52,6 +52,7 @@ enum Thumbnail {
         case .unchanged: self = .asStored(isTemporary: false)
         case .failed(let failure): self = .asStored(isTemporary: failure.isTransient)
         case .unreadable(let error): throw error
+        case .busy where caller.hasLeft(): throw S3Error.clientHasLeft
         case .busy: throw S3Error(503, "SlowDown", "too many images are waiting to be resized")
         }
     }

@@ -114,6 +114,11 @@ final class S3Call {
         }
     }
 
+    /// Returns an object's path as a path-style request has it, so that one search finds all its lines.
+    static func loggedPath(_ bucket: BucketName, _ name: [UInt8]) -> [UInt8] {
+        Array("/\(bucket)/\(PercentEncoding.path(name))".utf8)
+    }
+
     subscript(header: String) -> String? { headers[header] }
 
     func bytes(_ parameter: String) -> [UInt8] { Array((query[parameter] ?? "").utf8) }

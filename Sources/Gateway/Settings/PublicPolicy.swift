@@ -49,9 +49,10 @@ enum PublicPolicy {
                 continue
             }
             for pattern in prefixes ?? [rest] {
-                guard !pattern.contains("?"), !pattern.contains("${"),
+                guard !pattern.contains("${"),
                     let grant = Identity.Grant(
-                        "\(rest.isEmpty ? "List" : "Read"):\(bucket)\(pattern)")
+                        "\(rest.isEmpty ? "List" : "Read"):\(bucket)\(pattern)"),
+                    !grant.scope.isPattern
                 else {
                     throw S3Error.notImplemented(
                         "patterns in a policy, other than one * at the end")

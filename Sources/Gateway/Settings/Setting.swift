@@ -1,9 +1,15 @@
 import Buckets
+import HTTPServer
 import Model
 
 /// A document that a bucket can have; the raw value is its parameter, and its stored name.
 enum Setting: String, CaseIterable {
     case cors, lifecycle, policy
+
+    /// Returns the setting that a call names; `policyStatus` is about the policy.
+    init(_ call: S3Call) {
+        self = Self.allCases.first { call.query[$0.rawValue] != nil } ?? .policy
+    }
 
     var absence: S3Error {
         let code =

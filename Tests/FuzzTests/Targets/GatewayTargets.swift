@@ -43,12 +43,15 @@ enum GatewayTargets {
             (try? LegacyURL.signer(of: call, keys, now: now)) == nil, "a URL without the secret")
         if let operation = try? Operation(call), operation != .preflight {
             precondition(
-                (try? keys.anonymous.authorize(operation, call)) == nil, "access without a key")
+                (try? keys.anonymous(at: now).authorize(operation, call)) == nil,
+                "access without a key")
         }
         try? Operation.checkFeatures(of: call)
         _ = try? call.copySource()
         _ = try? call.objectHeaders()
-        _ = try? CheckedBody(Pieces([], step: 1), of: call, nil, limit: 100)
+        let memory = TransferMemory.Share(
+            of: TransferMemory(limit: 1000), for: Claimant(address: nil))
+        _ = try? CheckedBody(Pieces([], step: 1), of: call, nil, limit: 100, in: memory)
         _ = Conditions(call)
         let range = try? call["range"].flatMap(RangeRequest.init)?.resolve(in: 100)
         precondition((range?.upperBound ?? 0) <= 100, "a range beyond the object")
@@ -115,6 +118,8 @@ enum GatewayTargets {
     }
 
     static func keyFile(_ input: ByteInput) {
-        _ = try? KeyRing(json: String(decoding: input.all, as: UTF8.self))
+        _ = try? KeyRing(json: String(decoding: input.all, as: UTF8.self)) {
+            $0.count > 1 ? $0 : nil
+        }
     }
 }

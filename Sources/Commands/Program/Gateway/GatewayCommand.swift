@@ -17,6 +17,8 @@ struct GatewayCommand: Runnable, ServerRunnable {
     private let masters: MasterList
     private let gateway: GatewayFlags
 
+    var gatewayFlags: GatewayFlags? { gateway }
+
     init(_ flags: FlagReader) {
         flags.table("s3")
         gateway = GatewayFlags(flags, prefix: "")
@@ -36,7 +38,10 @@ struct GatewayCommand: Runnable, ServerRunnable {
         try ServerProcess(common, process) { [masters] context in
             let part = try await GatewayPart(settings, common, context, masters: masters)
             return ServerProcess.Running(
-                report: { _ in [part.report] }, stops: [{ await part.stop() }])
+                report: {
+                    StartReport(StartFacts(process: common), took: $0, listening: context.listening)
+                        .lines + [part.report]
+                }, stops: [{ await part.stop() }])
         }.runUntilStopped()
     }
 }

@@ -1,11 +1,15 @@
-import Images
+import Access
+import BucketMessages
 import Buckets
 import ClusterClient
 import CommandSupport
 import Gateway
 import HTTPServer
+import Images
 import Log
+import Metrics
 import Model
+import Platform
 import Security
 import Sockets
 
@@ -13,6 +17,7 @@ import Sockets
 struct GatewayPart: Sendable {
     private let close: @Sendable () async -> Void
     private let server: HTTPServer
+    private let reporter: StatusReporter
     private let tasks: [Task<Void, Never>]
     /// The line for the startup report.
     let report: String
@@ -31,43 +36,48 @@ struct GatewayPart: Sendable {
         let pair = try [settings.read(flags.certificate), settings.read(flags.key)]
         let tls = TLSEndpoint(
             "s3", .server, policy: try settings.tlsPolicy(certificate: pair[0], key: pair[1]))
+        let images =
+            settings.imageWorkers > 0
+            ? ImageProcessor(
+                workers: settings.imageWorkers, limitsLiveResults: false, logger: logger) : nil
+        let watch = SettingsWatch(settings, logger)
         let gateway = S3Gateway(
-            link, cache, keys: try settings.keys(in: keys), domains: CommaList.items(flags.domains),
-            images: settings.imageWorkers > 0
-                ? ImageProcessor(workers: settings.imageWorkers, logger: logger) : nil,
-            logger: logger)
-        context.metrics.add("s3") { gateway.writeMetrics(to: &$0) }
-        var limits = Limits()
-        limits.idleSeconds = process.idleSeconds
-        limits.continuesWithoutBody = true
-        do {
-            server = try await HTTPServer.start(
-                host: process.bind, port: flags.port, loops: context.loops, limits: limits,
-                logger: logger,
-                addsRequestIDs: true, tls: tls, accessLog: context.accessLog,
-                proxies: process.proxies, handler: gateway)
-        } catch {
-            throw StartFailure.make(
-                error, bind: process.bind, port: flags.port, flags.prefix + "port")
-        }
+            link, cache, keys: try watch.loadKeys(keys), domains: CommaList.items(flags.domains),
+            images: images, transferBytes: settings.transferBytes, logger: logger)
+        let meter = RequestMeter()
+        server = try await Self.listen(gateway, flags, process, context, tls: tls, meter: meter)
 
-        let address = PeerAddress(host: process.address.host, port: server.port).http
-        report = "weed: S3 is served at \(tls.scheme)://\(address)"
+        // Status names the gateway by the address at which its clients reach it, if that is known.
+        let host =
+            flags.bind.flatMap { HostPort.isUnspecified($0) ? nil : $0 } ?? process.address.host
+        let address = PeerAddress(host: host, port: server.port).http
+        let isOpened = flags.bind.map(HostPort.isUnspecified) ?? false
+        report =
+            "weed: S3 is served at \(tls.scheme)://\(address)"
+            + (isOpened ? ", and on all other addresses of this machine" : "")
         let loop = context.loops.next()
         close = {
             await cache.awaitCleanups(in: link.on(loop))
             link.close()
         }
-        let watch = SettingsWatch(settings, logger)
+        context.metrics.add("s3") { gateway.writeMetrics(to: &$0) }
         context.metrics.watchReloads { watch.hasFailedReload }
+        context.metrics.watchCertificates(of: tls)
+        let reporter = StatusReporter(link.on(loop), address: address, logger: logger) {
+            (
+                GatewayReport(gateway.keyRing, process.access.control, tls, meter),
+                watch.hasFailedReload
+            )
+        }
+        self.reporter = reporter
         let upkeep = Upkeep(
-            link.on(loop), cache, address: address, interval: .seconds(flags.sweepInterval.seconds),
-            logger: logger, hasFailedReload: { watch.hasFailedReload })
+            link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
             loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
-            loop.spawn { await upkeep.report() },
+            loop.spawn { await upkeep.report(through: reporter) },
+            MetricsPush(part: "s3", instance: address, context).start { reporter.metricsGateway },
             watch.follow([flags.config], from: [keys]) {
-                gateway.replaceKeys(with: try settings.keys(in: $0[0]))
+                gateway.replaceKeys(with: try watch.loadKeys($0[0]))
             },
             watch.follow([flags.certificate, flags.key], from: pair) {
                 tls.apply(try settings.tlsPolicy(certificate: $0[0], key: $0[1]))
@@ -75,9 +85,63 @@ struct GatewayPart: Sendable {
         ]
     }
 
+    private static func listen(
+        _ gateway: S3Gateway, _ flags: GatewayFlags, _ process: ProcessSettings,
+        _ context: ServerProcess.Context, tls: TLSEndpoint, meter: RequestMeter
+    ) async throws(CommandFailure) -> HTTPServer {
+        let bind = flags.bind ?? process.bind
+        if bind != process.bind {
+            _ = try await ListenAddress.wait(
+                for: bind, flag: flags.prefix + "ip.bind", logger: context.logger)
+        }
+        var limits = Limits()
+        limits.idleSeconds = process.idleSeconds
+        limits.continuesWithoutBody = true
+        do {
+            return try await HTTPServer.start(
+                host: bind, port: flags.port, loops: context.loops, limits: limits,
+                logger: context.logger, addsRequestIDs: true, tls: tls,
+                accessLog: context.accessLog,
+                proxies: process.proxies, meter: meter, handler: gateway)
+        } catch {
+            throw StartFailure.make(error, bind: bind, port: flags.port, flags.prefix + "port")
+        }
+    }
+
     func stop() async {
         for task in tasks { task.cancel() }
+        async let told: Void = reporter.reportStop()
         await server.shutdown(grace: .seconds(ServerProcess.graceSeconds))
+        await told
         await close()
+    }
+}
+
+extension GatewayReport {
+    /// Collects what the parts of a gateway's process know.
+    fileprivate init(
+        _ keys: KeyRing, _ access: AccessControl, _ tls: TLSEndpoint, _ meter: RequestMeter
+    ) {
+        self.init()
+        version = Version.text
+        keyDigest = keys.digest
+        let shown = [KeyFinding.Kind.switchedOff, .ineffective].flatMap { kind in
+            keys.findings.lazy.filter { $0.kind == kind }.prefix(Self.listLimit)
+        }
+        findings = Array(shown.prefix(Self.listLimit))
+        tokenKeyHash = access.policy.gatewayTokens.hashes[0]
+        hasFailedSecurityReload = access.hasFailedReload
+        let cluster = TLSStatus()
+        tlsMode = cluster.mode == .off ? nil : cluster.mode.rawValue
+        let certificates = (cluster.entries + TLSStatus(of: [tls]).entries).compactMap(
+            \.context.firstToExpire)
+        certificateExpires = certificates.map(\.notAfter).min()
+        hasExpiringCertificate = certificates.contains {
+            $0.expiresSoon(now: Int64(clamping: WallClock.seconds))
+        }
+        let totals = meter.totals
+        requests = totals.requests
+        errors = totals.errors
+        latencies = totals.latency.counts
     }
 }

@@ -1,3 +1,4 @@
+import BucketMessages
 import ClusterClient
 import Buckets
 import CommandSupport
@@ -10,9 +11,12 @@ import Sockets
 struct GatewayFlags {
     let prefix: String
     let port: Int
+    /// The address of `-s3.ip.bind`; `weed s3` has only the process's own `-ip.bind`.
+    let bind: String?
     let config, certificate, key: String?
     let domains: String
     let imageWorkers: Int?
+    let transferMemoryMB: Int
     let sweepInterval, sweepWait: Period
 
     init(_ flags: FlagReader, prefix: String) {
@@ -21,6 +25,14 @@ struct GatewayFlags {
             flags.path(prefix + name, help).flatMap { $0.isEmpty ? nil : $0 }
         }
         port = flags.value(prefix + "port", default: 8333, "The port for S3 clients.")
+        // An empty value counts as unset, or it would open the port on all addresses.
+        bind =
+            prefix.isEmpty
+            ? nil
+            : flags.optional(
+                prefix + "ip.bind", as: String.self,
+                "The address to listen on for S3 clients alone, such as 0.0.0.0. Default: that of the other ports."
+            ).flatMap { $0.isEmpty ? nil : AdvertisedAddress.bare($0) }
         config = path(
             "config",
             """
@@ -32,7 +44,11 @@ struct GatewayFlags {
             "Comma-separated domains below which a host names a bucket.")
         certificate = path("cert.file", "The certificate with which the S3 port speaks only HTTPS.")
         key = path("key.file", "The private key of that certificate.")
-        imageWorkers = ImageFlags.workers(flags, prefix: prefix)
+        imageWorkers = ImageFlags.workers(
+            flags, prefix: prefix, least: GatewaySettings.leastImageWorkers)
+        transferMemoryMB = flags.value(
+            prefix + "transferMemoryMB", default: 1024,
+            "The most memory in MiB that uploads and downloads hold; no caller can take all of it.")
         sweepInterval = Period(
             flags, prefix + "sweepInterval", default: 7 * 86_400,
             "How often a bucket is swept for the files of failed requests; 0 disables that.")
@@ -56,14 +72,30 @@ struct GatewaySettings: Sendable {
         + "gateway running, start `weed s3 -master=<masters> -port=8334 -config=<keys>` beside them, and copy "
         + "each bucket with `rclone sync`; see docs/s3.md"
 
+    /// The least default number of image workers, of which one is kept from anonymous callers.
+    static let leastImageWorkers = 2
+    /// The limits of `-transferMemoryMB`, whose least value still fits the largest XML body.
+    private static let transferMegabytes = 64...1 << 20
+    /// The most warnings about one key file, and the most other lines.
+    private static let remarkLimit = 1000
+
     let flags: GatewayFlags
     let buckets: BucketSettings
     let imageWorkers: Int
+    let transferBytes: UInt64
 
     /// Checks the flags; `directories` are those in which SeaweedFS's `weed server` would keep its filer.
     init(_ flags: GatewayFlags, directories: [String] = []) throws {
         self.flags = flags
-        imageWorkers = try ImageSettings.workers(flags.imageWorkers, prefix: flags.prefix)
+        imageWorkers = try ImageSettings.workers(
+            flags.imageWorkers, prefix: flags.prefix, least: Self.leastImageWorkers)
+        guard Self.transferMegabytes.contains(flags.transferMemoryMB) else {
+            throw UsageError(
+                "-\(flags.prefix)transferMemoryMB=\(flags.transferMemoryMB) must be from "
+                    + "\(Self.transferMegabytes.lowerBound) to \(Self.transferMegabytes.upperBound)"
+            )
+        }
+        transferBytes = UInt64(flags.transferMemoryMB) << 20
         buckets = try BucketSettings(sweepWait: flags.sweepWait, flag: flags.prefix + "sweepWait")
         _ = try Checked.port(flags.port, flags.prefix + "port")
         guard (flags.certificate == nil) == (flags.key == nil) else {
@@ -108,11 +140,21 @@ struct GatewaySettings: Sendable {
             return KeyRing(accessKey: key, secret: secret)
         }
         do {
-            return try KeyRing(json: text)
+            return try KeyRing(json: text, environment: Weed.variable)
         } catch {
             throw .state(
                 "\(flags.config ?? ""): \(error); `weed scaffold -config=s3` prints an example")
         }
+    }
+
+    /// Returns the warnings about a key file, and the other lines that say how it is understood.
+    func remarks(on keys: KeyRing) -> (warnings: [String], others: [String]) {
+        func lines(_ kinds: KeyFinding.Kind...) -> [String] {
+            keys.findings.filter { kinds.contains($0.kind) }.prefix(Self.remarkLimit).map {
+                "\(flags.config ?? ""): \($0.text)"
+            }
+        }
+        return (lines(.switchedOff, .ineffective), lines(.ignored, .obeyed))
     }
 
     func tlsPolicy(certificate: String?, key: String?) throws(CommandFailure) -> TLSEndpoint.Policy

@@ -1,3 +1,5 @@
+import CommandSupport
+import Gateway
 import Locks
 import Log
 import Security
@@ -15,6 +17,15 @@ final class SettingsWatch: Sendable {
 
     /// Whether a file differs from what is in effect, so that a restart would fail.
     var hasFailedReload: Bool { refused.withLock { !$0.isEmpty } }
+
+    /// Returns the keys in the text of the key file, and logs what the operator should know about it.
+    func loadKeys(_ text: String?) throws(CommandFailure) -> KeyRing {
+        let keys = try settings.keys(in: text)
+        let (warnings, others) = settings.remarks(on: keys)
+        for line in warnings { logger.warning(line) }
+        for line in others { logger.info(line) }
+        return keys
+    }
 
     /// Follows files that belong together, whose texts were `first`, until the task is cancelled.
     func follow(

@@ -13,12 +13,12 @@ struct ImageFlags: Sendable {
             "Rotate uploaded JPEG files as their EXIF orientation says; needs libvips.")
     }
 
-    static func workers(_ flags: FlagReader, prefix: String) -> Int? {
+    static func workers(_ flags: FlagReader, prefix: String, least: Int = 1) -> Int? {
         flags.optional(
             prefix + "images.workers",
             """
             Most processes that resize images with libvips, each limited to 768 MiB; 0 disables \
-            resizing. Default: half of the usable CPUs.
+            resizing. Default: half of the usable CPUs\(least > 1 ? ", but at least \(least)" : "").
             """)
     }
 }
@@ -30,8 +30,8 @@ struct ImageSettings: Sendable, Equatable {
     /// Whether uploaded JPEG files are rotated.
     var fixesOrientation: Bool
 
-    static func workers(_ flag: Int?, prefix: String) throws -> Int {
-        let workers = flag ?? max(1, Processors.threads / 2)
+    static func workers(_ flag: Int?, prefix: String, least: Int = 1) throws -> Int {
+        let workers = flag ?? max(least, Processors.threads / 2)
         guard (0...Processors.threadLimit).contains(workers) else {
             throw UsageError(
                 "-\(prefix)images.workers=\(workers) must be from 0 to \(Processors.threadLimit)")

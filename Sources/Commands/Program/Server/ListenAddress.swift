@@ -17,7 +17,7 @@ struct ListenAddress: Sendable, Equatable {
 
     /// Waits until a host can be listened on; at boot the network and DNS may come up later.
     static func wait(
-        for host: String, within timeout: Duration = timeout,
+        for host: String, flag: String = "ip.bind", within timeout: Duration = timeout,
         pause: Duration = .milliseconds(250), resolver: Resolver = .shared, logger: Logger
     ) async throws(CommandFailure) -> ListenAddress {
         let deadline = ContinuousClock.now + timeout
@@ -29,7 +29,7 @@ struct ListenAddress: Sendable, Equatable {
                 return ListenAddress(host: host, bound: bound)
             } catch {
                 guard StartFailure.isTemporary(error), ContinuousClock.now < deadline else {
-                    throw StartFailure.make(error, bind: host, port: nil, "port")
+                    throw StartFailure.make(error, bind: host, port: nil, "port", bindFlag: flag)
                 }
                 if error != logged {
                     logger.warning(

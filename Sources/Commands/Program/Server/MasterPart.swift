@@ -212,6 +212,7 @@ extension MasterConfiguration {
         disableHTTP = settings.isHTTPDisabled
         fileSizeLimit = settings.fileSizeLimit
         metricsGateway = settings.metricsGateway
+        hasGateway = settings.hasGateway
         version = Version.text
     }
 }

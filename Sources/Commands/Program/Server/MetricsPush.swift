@@ -5,7 +5,7 @@ import Log
 import Model
 import Sockets
 
-/// Periodically pushes the metrics of a master or volume server to a Prometheus push gateway.
+/// Periodically pushes the metrics of a master, volume server or S3 gateway to a Prometheus push gateway.
 struct MetricsPush: Sendable {
     /// The seconds between checks for a gateway, while none is configured.
     static let pollSeconds = 5
@@ -22,7 +22,7 @@ struct MetricsPush: Sendable {
 
     /// Creates a pusher for the metrics of one server.
     ///
-    /// `part` is `master` or `volumeServer`, and is also used as the Prometheus job name.
+    /// `part` is `master`, `volumeServer` or `s3`, and is also used as the Prometheus job name.
     init(part: String, instance: String, _ context: ServerProcess.Context) {
         self.part = part
         self.instance = instance

@@ -17,6 +17,8 @@ final class MetricsSources: Sendable {
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
     private let hasFailedReload = Callback<Void, Bool>()
+    /// The ports with certificates of their own, to which `tls.mode` does not apply.
+    private let furtherEndpoints = Mutex<[TLSEndpoint]>([])
     private let startSeconds = clock(CLOCK_REALTIME)
     private let access: AccessControl
     private let accessLog: AccessLog?
@@ -41,11 +43,16 @@ final class MetricsSources: Sendable {
         hasFailedReload.set(hasFailed)
     }
 
+    /// Reports the certificate and the refused connections of a port like those of the cluster's ports.
+    func watchCertificates(of endpoint: TLSEndpoint) {
+        furtherEndpoints.withLock { $0.append(endpoint) }
+    }
+
     /// Renders the process metrics and those of all components, or of the component named `only`.
     func text(of only: String? = nil) async -> String {
         var text = MetricsText()
         writeProcess(to: &text)
-        TLSStatus().writeMetrics(to: &text)
+        TLSStatus().writeMetrics(to: &text, with: furtherEndpoints.withLock { $0 })
         text.gauge(
             "weed_security_reload_failed", "1 if the last reload of the security settings failed."
         ) {

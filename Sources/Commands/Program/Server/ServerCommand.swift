@@ -17,7 +17,7 @@ struct ServerCommand: Runnable, ServerRunnable {
     let master: MasterFlags
     let volume: VolumeFlags
     /// The value is `nil` without `-s3`.
-    let gateway: GatewayFlags?
+    let gatewayFlags: GatewayFlags?
 
     init(_ flags: FlagReader) {
         flags.section("Common flags")
@@ -30,7 +30,7 @@ struct ServerCommand: Runnable, ServerRunnable {
         flags.section("S3 gateway flags")
         let hasGateway = flags.isOn("s3", "Also start an S3 gateway.")
         let gateway = GatewayFlags(flags, prefix: "s3.")
-        self.gateway = hasGateway ? gateway : nil
+        gatewayFlags = hasGateway ? gateway : nil
         flags.takeForeignParts()
     }
 

@@ -20,16 +20,17 @@ struct ServerConfiguration: Sendable {
             flags.master, process,
             directory: flags.master.dir ?? ServerConfiguration.masterDirectory(among: data),
             data: data)
-        guard flags.gateway == nil || !flags.master.isHTTPDisabled else {
+        guard flags.gatewayFlags == nil || !flags.master.isHTTPDisabled else {
             throw UsageError("-s3 needs the master's HTTP routes: leave out -disableHttp")
         }
-        gateway = try flags.gateway.map { [master] in
+        master.hasGateway = flags.gatewayFlags != nil
+        gateway = try flags.gatewayFlags.map { [master] in
             try GatewaySettings($0, directories: data + [master.directory])
         }
         try Checked.distinct([
             ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
             ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
-            ("metricsPort", process.metrics.port), ("s3.port", flags.gateway?.port ?? 0),
+            ("metricsPort", process.metrics.port), ("s3.port", flags.gatewayFlags?.port ?? 0),
             (
                 "volume.port.public",
                 volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly

@@ -45,7 +45,7 @@ struct ProcessFlags {
             """
             Whether a master refuses volume servers, filers and tools that may not write (true), or \
             serves them with a warning (false). Default: true in a new cluster with a white list or \
-            token keys.
+            token keys. Unless this is false, a cluster with S3 refuses new volume servers that may not write.
             """)
         threads = flags.optional(
             "threads",

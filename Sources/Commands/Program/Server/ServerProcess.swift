@@ -165,4 +165,10 @@ struct ServerProcess: Sendable {
 protocol ServerRunnable {
     /// The flags common to all servers.
     var process: ProcessFlags { get }
+    /// The flags of its S3 gateway, if it has one.
+    var gatewayFlags: GatewayFlags? { get }
+}
+
+extension ServerRunnable {
+    var gatewayFlags: GatewayFlags? { nil }
 }

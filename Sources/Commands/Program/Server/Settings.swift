@@ -93,6 +93,8 @@ struct MasterSettings: Sendable {
     /// The peers whose gRPC port is not the default.
     var peersWithCustomGRPCPort: [PeerAddress]
     var founding: FoundingGuard
+    /// Whether the same process runs an S3 gateway.
+    var hasGateway = false
 
     /// Validates the flags; `data` has the directories of the same process's volume server.
     init(_ flags: MasterFlags, _ process: ProcessSettings, directory: String, data: [String] = [])

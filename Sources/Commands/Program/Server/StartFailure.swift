@@ -15,7 +15,7 @@ enum StartFailure {
 
     /// Returns a one-line failure that suggests a fix; `flag` is the name of the port's flag.
     static func make(
-        _ error: any Error, bind: String, port: Int?, _ flag: String
+        _ error: any Error, bind: String, port: Int?, _ flag: String, bindFlag: String = "ip.bind"
     ) -> CommandFailure {
         switch error {
         case let error as CommandFailure: return error
@@ -32,8 +32,8 @@ enum StartFailure {
                 switch error.code {
                 case EADDRINUSE: "stop the process using the port, or choose another with -\(flag)"
                 case EACCES: "ports below 1024 need root; choose another with -\(flag)"
-                case ...0: "check the name in -ip or -ip.bind, and this machine's name servers"
-                default: "-ip.bind must be an address of this machine"
+                case ...0: "check the name in -ip or -\(bindFlag), and this machine's name servers"
+                default: "-\(bindFlag) must be an address of this machine"
                 }
             let place = port.map { "\(bind):\($0)" } ?? bind
             let text = "cannot listen on \(place): \(error); \(hint)"

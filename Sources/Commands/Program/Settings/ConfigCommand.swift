@@ -115,6 +115,12 @@ private struct ShownSettings: Runnable {
             // This is no failure, because the service may run as another user.
             warnings.append("-accessLog: \(error.description)")
         }
+        if let gateway = try task.gatewayFlags.map({ try GatewaySettings($0) }) {
+            let (serious, others) = gateway.remarks(
+                on: try gateway.keys(in: gateway.read(gateway.flags.config)))
+            for line in others { Terminal.error("weed: \(line)") }
+            warnings += serious
+        }
         for line in warnings { Terminal.error("weed: warning: \(line)") }
         // A flag that is also a security setting is shown once, with its effective value.
         let given = Set(self.settings.filter { $0.value != nil }.map(\.name))

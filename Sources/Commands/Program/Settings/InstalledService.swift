@@ -10,7 +10,7 @@ struct InstalledService {
     let commands: [String]
     /// The path of the options file.
     let path: String
-    /// The `WEED_*` variables from the unit's environment file.
+    /// The variables from the unit's environment file, which include those of an S3 key file.
     private(set) var environment: [String: String] = [:]
     private let file: SettingsFile
 
@@ -30,7 +30,7 @@ struct InstalledService {
         commands = ["server"]
         self.path = path
         self.file = file
-        for name in variables?.names ?? [] where name.hasPrefix("WEED_") {
+        for name in variables?.names ?? [] {
             environment[name] = variables?[name]?.text
         }
     }

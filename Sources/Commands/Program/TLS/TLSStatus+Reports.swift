@@ -33,12 +33,12 @@ extension TLSStatus {
     }
 
     /// Writes the TLS mode, the expiry of the certificates, and the counts of plaintext and refused
-    /// connections.
-    func writeMetrics(to text: inout MetricsText) {
+    /// connections; the `further` endpoints count for all but the mode.
+    func writeMetrics(to text: inout MetricsText, with further: [TLSEndpoint] = []) {
         text.gauge("weed_tls_mode", "1 for the current TLS mode: off, allow, prefer or require.") {
             for each in Mode.allCases { $0.add(["mode": each.rawValue], each == mode ? 1 : 0) }
         }
-        guard mode != .off else { return }
+        let entries = entries + TLSStatus(of: further).entries
         text.gauge(
             "weed_tls_certificate_expiry_timestamp_seconds",
             "When the certificate in use or its issuer expires, in seconds since the Unix epoch."

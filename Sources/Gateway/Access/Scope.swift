@@ -1,0 +1,94 @@
+import Model
+
+/// The buckets and objects to which an action applies, as paths of the form `bucket/name`.
+enum Scope: Sendable, CustomStringConvertible {
+    /// All paths that begin with these bytes.
+    case prefix([UInt8])
+    case object([UInt8])
+    /// SeaweedFS's wildcards: `*` stands for any bytes, also slashes, and `?` for one byte.
+    case pattern([UInt8])
+
+    private static let slash = UInt8(ascii: "/")
+    private static let anyBytes = UInt8(ascii: "*")
+    private static let anyByte = UInt8(ascii: "?")
+
+    /// Parses the text after an action's colon; returns `nil` if it has a slash at either end.
+    init?(_ text: [UInt8]) {
+        guard let last = text.last, last != Self.slash, text.first != Self.slash else { return nil }
+        if text.dropLast().contains(Self.anyBytes) || text.contains(Self.anyByte) {
+            self = .pattern(text)
+        } else if last == Self.anyBytes {
+            self = .prefix(text.dropLast())
+        } else {
+            self = text.contains(Self.slash) ? .object(text) : .prefix(text + [Self.slash])
+        }
+    }
+
+    var description: String {
+        switch self {
+        case .prefix(let bytes): String(decoding: bytes, as: UTF8.self) + "*"
+        case .object(let bytes), .pattern(let bytes): String(decoding: bytes, as: UTF8.self)
+        }
+    }
+
+    var isPattern: Bool { if case .pattern = self { true } else { false } }
+
+    /// Whether the scope is exactly one bucket, with all of its objects.
+    var isWholeBucket: Bool {
+        guard case .prefix(let start) = self else { return false }
+        return start.firstIndex(of: Self.slash) == start.count - 1
+    }
+
+    /// Whether the scope begins as a bucket's name can.
+    var canMatchBucket: Bool {
+        let text = description.utf8
+        let start = text.prefix { ![Self.slash, Self.anyBytes, Self.anyByte].contains($0) }
+        let name = String(decoding: start, as: UTF8.self)
+        if text.dropFirst(start.count).first == Self.slash { return BucketName(name) != nil }
+        return BucketName(name) != nil || BucketName(name + "a") != nil
+            || BucketName(name + "aaa") != nil
+    }
+
+    /// Returns whether the scope has an object, a listing's prefix, or without a name, a whole bucket.
+    func covers(_ bucket: BucketName, _ name: [UInt8], isListing: Bool) -> Bool {
+        var path: [UInt8] { Array("\(bucket)/".utf8) + name }
+        return switch self {
+        case .prefix(let start): start.isEmpty || path.starts(with: start)
+        case .object(let only): !isListing && path == only
+        case .pattern(let pattern): Self.matches(name.isEmpty ? path.dropLast() : path, pattern)
+        }
+    }
+
+    /// Returns whether the scope has some part of a bucket.
+    func touches(_ bucket: BucketName) -> Bool {
+        let path = Array("\(bucket)/".utf8)
+        switch self {
+        case .prefix(let start), .object(let start):
+            return path.starts(with: start) || start.starts(with: path)
+        case .pattern(let pattern):
+            let fixed = pattern.prefix { $0 != Self.anyBytes }
+            let canGoOn = fixed.count < pattern.count || fixed.count >= path.count - 1
+            return canGoOn && zip(fixed, path).allSatisfy { $0 == $1 || $0 == Self.anyByte }
+        }
+    }
+
+    /// Matches in at most quadratic time, because only the last `*` ever has to take more bytes.
+    private static func matches(_ path: [UInt8], _ pattern: [UInt8]) -> Bool {
+        var rest = (path: path[...], pattern: pattern[...])
+        var afterStar: (path: ArraySlice<UInt8>, pattern: ArraySlice<UInt8>)?
+        while let byte = rest.path.first {
+            if rest.pattern.first == anyBytes {
+                rest.pattern.removeFirst()
+                afterStar = rest
+            } else if rest.pattern.first == byte || rest.pattern.first == anyByte {
+                rest.pattern.removeFirst()
+                rest.path.removeFirst()
+            } else {
+                afterStar?.path.removeFirst()
+                guard let afterStar else { return false }
+                rest = afterStar
+            }
+        }
+        return rest.pattern.allSatisfy { $0 == anyBytes }
+    }
+}

@@ -1,0 +1,276 @@
+import BucketMessages
+import HTTPServer
+import Model
+
+/// Reads a key file in the format of SeaweedFS's `-s3.config`, and names all that it does not obey.
+struct KeyFile {
+    typealias Invalid = KeyRing.Invalid
+    private typealias Field = KeyFileValue.Field
+
+    /// A key that works, at least until its identity expires.
+    struct Key {
+        let secret: String
+        let identity: Identity
+    }
+
+    /// What the further fields of an identity or credential make of it.
+    private struct Standing {
+        var isOn = true
+        var expiresAt = Int64.max
+    }
+
+    /// The keys by their access keys.
+    private(set) var keys: [String: Key] = [:]
+    /// The access keys that the file has, but that are disabled or switched off.
+    private(set) var disabledKeys: Set<String> = []
+    private(set) var anonymous = Identity.nobody
+    private(set) var findings: [KeyFinding] = []
+    private let environment: (String) -> String?
+
+    init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
+        self.environment = environment
+        guard let value = KeyFileValue(parsing: json) else {
+            throw Invalid("it is not valid JSON in UTF-8; `jq empty <file>` shows where")
+        }
+        let file = try Entry(value, at: "", known: ["identities"])
+        guard let identities = try file.list("identities") else { throw file.missing("identities") }
+        guard !identities.isEmpty else { throw Invalid("it has no identity") }
+        for field in file.further where field.value != .null && field.value != .list([]) {
+            try read(section: field)
+        }
+        if !file.repeated.isEmpty {
+            note(.ineffective, #"the field "identities" occurs again, and only the first counts"#)
+        }
+        var hasAnonymous = false
+        for (index, value) in identities.enumerated() {
+            let entry = try Entry(
+                value, at: ".identities[\(index)]", known: ["name", "credentials", "actions"])
+            guard let identity = try read(identity: entry) else { continue }
+            anonymous = identity
+            guard exchange(&hasAnonymous, with: true) else { continue }
+            note(.ineffective, #"identity "anonymous" occurs again, and only the last one counts"#)
+        }
+    }
+
+    private mutating func note(_ kind: KeyFinding.Kind, _ text: String) {
+        findings.append(KeyFinding(kind, text))
+    }
+
+    /// Names a field beside `identities`.
+    private mutating func read(section field: Field) throws(Invalid) {
+        switch field.camelName {
+        case "groups":
+            for group in field.value.items ?? [] { try Self.refusePolicies(in: group.fields ?? []) }
+            note(.ignored, #"the field "groups" is ignored, as SeaweedFS ignores it in a file"#)
+        case "serviceAccounts":
+            note(
+                .ineffective,
+                "the keys in \(field.name.shown) do not work: add each to the credentials of an identity"
+            )
+        default:
+            let isRemark = FurtherField(field) == .remark
+            note(isRemark ? .ignored : .ineffective, "the field \(field.name.shown) is ignored")
+        }
+    }
+
+    /// Throws for attached policies, which replace an identity's actions in SeaweedFS.
+    private static func refusePolicies(in fields: [Field]) throws(Invalid) {
+        for field in fields where field.camelName == "policyNames" {
+            guard field.value != .null, field.value != .list([]) else { continue }
+            throw Invalid("policyNames is not supported: give each identity its actions")
+        }
+    }
+
+    /// Adds an identity's keys, and returns the identity if it is the one for unsigned requests.
+    private mutating func read(identity entry: Entry) throws(Invalid) -> Identity? {
+        let name = try entry.text("name")
+        let place = "identity \(name.shown)"
+        let credentials = try entry.list("credentials") ?? []
+        try Self.refusePolicies(in: entry.further)
+        let standing = judge(entry, of: place)
+        var grants: [Identity.Grant] = []
+        for (index, action) in (try entry.list("actions") ?? []).enumerated() {
+            guard let text = action.text else { throw entry.wrongType("actions[\(index)]") }
+            if standing.isOn, let grant = try grant(for: text, of: place) { grants.append(grant) }
+        }
+        var identity = Identity(name: name, grants: grants)
+        identity.expiresAt = standing.expiresAt
+        for (index, value) in credentials.enumerated() {
+            let credential = try Entry(
+                value, at: "\(entry.path).credentials[\(index)]", known: ["accessKey", "secretKey"])
+            try add(credential, to: identity, isOn: standing.isOn, "key \(index + 1) of \(place)")
+        }
+        guard name != Identity.nobody.name else { return identity }
+        if credentials.isEmpty, standing.isOn {
+            note(
+                .ineffective,
+                #"\#(place) has no credentials; only "anonymous" stands for unsigned requests"#)
+        }
+        return nil
+    }
+
+    /// Obeys or names the further fields of an identity or credential.
+    private mutating func judge(_ entry: Entry, of place: String) -> Standing {
+        var standing = Standing()
+        let fields = entry.further.filter { $0.camelName != "policyNames" }
+        let meanings = fields.map { (name: $0.name.shown, meaning: FurtherField($0)) }
+        // What else a disabled entry says makes no difference, so it is no problem either.
+        if let field = meanings.first(where: { $0.meaning == .disabled }) {
+            note(.obeyed, "\(place) is disabled by its field \(field.name)")
+            return Standing(isOn: false)
+        }
+        for name in entry.repeated {
+            standing.isOn = false
+            note(
+                .switchedOff,
+                "\(place) is switched off, because its field \(name.shown) has two values")
+        }
+        for (name, meaning) in meanings {
+            switch meaning {
+            case .enabled, .disabled: break
+            case .expires(let second):
+                standing.expiresAt = min(standing.expiresAt, second)
+                note(.obeyed, "\(place) works until \(Self.text(of: second)), by its field \(name)")
+            case .restriction:
+                standing.isOn = false
+                note(
+                    .switchedOff,
+                    "\(place) is switched off, because its field \(name) cannot be obeyed")
+            case .remark: note(.ignored, "the field \(name) of \(place) is ignored")
+            }
+        }
+        return standing
+    }
+
+    private static func text(of second: Int64) -> String {
+        HTTPDate.format(unixSeconds: max(0, second))
+    }
+
+    /// Returns what an action grants, or `nil` after naming one that grants nothing.
+    private mutating func grant(for action: String, of place: String) throws(Invalid)
+        -> Identity.Grant?
+    {
+        let subject = "the action \(action.shown) of \(place)"
+        if Identity.Right.unsupported.contains(action.prefix { $0 != ":" }) {
+            note(.ignored, "\(subject) is ignored, because the gateway lacks that feature")
+            return nil
+        }
+        guard let grant = Identity.Grant(action) else {
+            throw Invalid("\(place) has the action \(action.shown): \(Identity.Grant.advice)")
+        }
+        guard grant.scope.canMatchBucket else {
+            note(.ineffective, "\(subject) grants nothing, because no bucket can have that name")
+            return nil
+        }
+        if grant.right == .tagging {
+            note(.ignored, "\(subject) is ignored, because the gateway stores no tags")
+        } else if case .object = grant.scope {
+            note(.obeyed, "\(subject) applies to that one object, although SeaweedFS ignores it")
+        } else if grant.right == .admin, action.hasSuffix("/*"), grant.scope.isWholeBucket {
+            note(
+                .obeyed,
+                "\(subject) also covers the bucket itself and its policy, unlike in SeaweedFS")
+        }
+        return grant
+    }
+
+    private mutating func add(_ entry: Entry, to owner: Identity, isOn: Bool, _ place: String)
+        throws(Invalid)
+    {
+        let written = try [entry.text("accessKey"), entry.text("secretKey")]
+        let standing = isOn ? judge(entry, of: place) : Standing(isOn: false)
+        let templates = written.compactMap(KeyTemplate.init)
+        if standing.isOn, templates.count < written.count {
+            note(
+                .switchedOff,
+                "\(place) is switched off, because a \"${\" in it begins no variable such as ${NAME}"
+            )
+        }
+        guard standing.isOn, templates.count == written.count else {
+            // The variables of a revoked key may be gone.
+            disabledKeys.insert((try? KeyTemplate(written[0])?.filled(from: environment)) ?? "")
+            return
+        }
+        let accessKey = try key(from: templates[0], place)
+        var identity = owner
+        identity.expiresAt = min(owner.expiresAt, standing.expiresAt)
+        identity.keyID = accessKey.hashValue
+        let key = Key(secret: try key(from: templates[1], place), identity: identity)
+        guard keys.updateValue(key, forKey: accessKey) == nil else {
+            throw Invalid("\(place) has an accessKey that is already in use")
+        }
+    }
+
+    private func key(from template: KeyTemplate, _ place: String) throws(Invalid) -> String {
+        let key: String
+        do {
+            key = try template.filled(from: environment)
+        } catch {
+            throw Invalid(
+                "\(place) needs the environment variable \(error.name), which is unset or empty: "
+                    + "set it for the gateway's process, or write the key into the file")
+        }
+        guard let first = key.first, let last = key.last else {
+            throw Invalid("\(place) has an empty accessKey or secretKey")
+        }
+        guard !first.isWhitespace, !last.isWhitespace else {
+            let names = template.variables
+            throw Invalid(
+                "\(place) begins or ends with a space or line break"
+                    + (names.isEmpty ? "" : ": check the variable \(names.listed())"))
+        }
+        return key
+    }
+
+    /// An object of the file, with its known fields apart from the further ones.
+    private struct Entry {
+        /// The object's place, as `jq` names it.
+        let path: String
+        private var known: [String: KeyFileValue] = [:]
+        private(set) var further: [Field] = []
+        /// The known fields that occur again with another value.
+        private(set) var repeated: [String] = []
+
+        init(_ value: KeyFileValue, at path: String, known names: Set<String>) throws(Invalid) {
+            self.path = path
+            guard let fields = value.fields else {
+                throw Invalid("the value of \(path.isEmpty ? "the file" : path) has the wrong type")
+            }
+            for field in fields {
+                if !names.contains(field.camelName) {
+                    further.append(field)
+                } else if let first = known[field.camelName] {
+                    if first != field.value { repeated.append(field.name) }
+                } else {
+                    known[field.camelName] = field.value
+                }
+            }
+        }
+
+        func missing(_ name: String) -> Invalid { Invalid("\(path).\(name) is missing") }
+
+        func wrongType(_ name: String) -> Invalid {
+            Invalid("the value of \(path).\(name) has the wrong type")
+        }
+
+        func text(_ name: String) throws(Invalid) -> String {
+            guard let value = known[name] else { throw missing(name) }
+            guard let text = value.text else { throw wrongType(name) }
+            return text
+        }
+
+        /// Returns `nil` for a list that is absent or `null`.
+        func list(_ name: String) throws(Invalid) -> [KeyFileValue]? {
+            guard let value = known[name], value != .null else { return nil }
+            guard let items = value.items else { throw wrongType(name) }
+            return items
+        }
+    }
+}
+
+extension String {
+    /// The beginning of a text from the file, quoted so that it stays text in logs and pages.
+    fileprivate var shown: String {
+        String(String.UnicodeScalarView(unicodeScalars.prefix(100))).debugDescription
+    }
+}

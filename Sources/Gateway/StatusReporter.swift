@@ -1,0 +1,106 @@
+package import BucketMessages
+import FoundationEssentials
+import Locks
+package import Log
+package import Model
+import Platform
+import Sockets
+
+/// Tells the leader how a gateway is doing, so that status covers it like any other server.
+package final class StatusReporter: Sendable {
+    /// What the process around the gateway knows.
+    package typealias Source = @Sendable () -> (report: GatewayReport, hasFailedReload: Bool)
+
+    private struct State {
+        var clockLead: Int64 = 0
+        var failures: [String: String] = [:]
+        var metricsGateway: MetricsGateway?
+    }
+
+    static let interval = Duration.seconds(5)
+    /// How long a stopping gateway waits for the leader to take its last report.
+    private static let farewellTimeout = Duration.seconds(1)
+
+    private let address: String
+    private let cluster: ClusterLink.OnLoop
+    private let source: Source
+    private let logger: Logger
+    private let instance = UInt64.random(in: 1 ... .max)
+    private let start = ContinuousClock.now
+    private let state = Mutex(State())
+
+    package init(
+        _ cluster: ClusterLink.OnLoop, address: String, logger: Logger, source: @escaping Source
+    ) {
+        self.address = address
+        self.cluster = cluster
+        self.source = source
+        self.logger = logger.countingRepeats()
+    }
+
+    /// The Pushgateway that the leader has named.
+    package var metricsGateway: MetricsGateway? { state.withLock { $0.metricsGateway } }
+
+    /// Sends a report, and measures what the next one has to say; returns `nil` without a leader.
+    func report() async -> LeaderReply? {
+        let before = Int64(clamping: WallClock.seconds)
+        let reply: LeaderReply
+        do {
+            reply = try await cluster.ask(request(isStopping: false))
+        } catch {
+            // An election is no news, but a refusal lasts until somebody acts.
+            if error.kind != .unavailable {
+                logger.warning("the leader refuses this S3 gateway: \(error)")
+            }
+            return nil
+        }
+        guard let answer = reply.gateway else { return reply }
+        // The leader read its clock at some moment of the call.
+        let lead = min(max(answer.time, before), Int64(clamping: WallClock.seconds)) - answer.time
+        let failures = await cluster.probe(answer.upServers)
+        state.withLock { state in
+            state.clockLead = abs(lead) > ClockTrust.tolerance ? lead : 0
+            state.failures = failures
+            state.metricsGateway = answer.metricsAddress.flatMap {
+                MetricsGateway(address: $0, intervalSeconds: answer.metricsIntervalSeconds ?? 0)
+            }
+        }
+        return reply
+    }
+
+    /// Tells the leader that the gateway stops on purpose, but delays the stop only briefly for that.
+    package func reportStop() async {
+        let (ends, end) = AsyncStream.makeStream(of: Void.self)
+        let asking = cluster.loop.spawn { [self] in
+            _ = try? await cluster.ask(request(isStopping: true))
+            end.finish()
+        }
+        let timer = Task {
+            try await Task.sleep(for: Self.farewellTimeout)
+            end.finish()
+        }
+        for await _ in ends {}
+        asking.cancel()
+        timer.cancel()
+    }
+
+    private func request(isStopping: Bool) -> LeaderRequest {
+        let (known, hasFailedReload) = source()
+        var report = known
+        report.instance = instance
+        report.uptimeSeconds = (.now - start) / .seconds(1)
+        report.isStopping = isStopping
+        report.clockLead = state.withLock { $0.clockLead }
+        report.failures = state.withLock { $0.failures }
+        report.suspects = Array(
+            (report.failures.keys.sorted()
+                + cluster.takeSuspects().subtracting(report.failures.keys))
+                .prefix(GatewayReport.listLimit))
+        var request = LeaderRequest(.report)
+        request.gateway = address
+        request.hasFailedReload = hasFailedReload
+        request.details = String(
+            decoding: (try? JSONEncoder().encode(report)) ?? Data(), as: UTF8.self)
+        return request
+    }
+}

@@ -1,0 +1,90 @@
+import Bytes
+import HTTPServer
+import Sockets
+import Testing
+
+@testable import Gateway
+
+/// How the callers of a gateway share the memory for transfers.
+@Suite struct TransferMemoryTests {
+    private static let megabyte: UInt64 = 1 << 20
+
+    private let memory = TransferMemory(limit: 1024 * megabyte)
+
+    private func share(_ group: Claimant.Group, _ address: String = "192.0.2.1")
+        -> TransferMemory.Share
+    {
+        TransferMemory.Share(of: memory, for: Claimant(group: group, address: IPAddress(address)))
+    }
+
+    /// Begins transfers of one size until one is refused.
+    private func exhaust(
+        _ group: Claimant.Group, _ address: String = "192.0.2.1", size: UInt64 = megabyte
+    ) -> [TransferMemory.Share] {
+        var held: [TransferMemory.Share] = []
+        while case let next = share(group, address), (try? next.take(size)) != nil {
+            held.append(next)
+        }
+        return held
+    }
+
+    @Test func eachKindOfCallerGetsItsShareAndAllOfItReturns() {
+        #expect(exhaust(.anonymous).count == 512)
+        #expect(exhaust(.presigned(1)).count == 512)
+        #expect((1...9).flatMap { exhaust(.anonymous, "192.0.2.\($0)") }.count == 768)
+        #expect(exhaust(.signed(1)).count == 960)
+        #expect(memory.used == 0)
+    }
+
+    @Test func strangersWhoTakeAllTheyCanLeaveRoomForEveryoneElse() throws {
+        let held = [Claimant.Group.anonymous, .presigned(1)].flatMap { group in
+            (1...9).flatMap {
+                exhaust(group, "192.0.2.\($0)") + exhaust(group, "192.0.2.\($0)", size: 64 << 10)
+            }
+        }
+        try share(.presigned(2)).take(2 * Self.megabyte)
+        try share(.signed(1)).take(4 * Self.megabyte)
+        withExtendedLifetime(held) {}
+    }
+
+    @Test func aCallerWithoutRoomForLargePiecesStillDownloadsInSmallOnes() throws {
+        #expect(share(.anonymous).pieceLimit == .max)
+        let held = exhaust(.anonymous, size: 256 << 10)
+        #expect(share(.anonymous, "192.0.2.2").pieceLimit == 256 << 10)
+        let late = share(.anonymous)
+        #expect(late.pieceLimit == 64 << 10)
+        try late.take(late.pieceLimit)
+        withExtendedLifetime(held) {}
+    }
+
+    /// Sends pieces of the given sizes, and notes the memory in use whenever the next one is awaited.
+    private final class Sender: RawBody {
+        private var sizes: ArraySlice<Int>
+        private let memory: TransferMemory
+        private(set) var used: [UInt64] = []
+
+        init(_ sizes: [Int], _ memory: TransferMemory) {
+            self.sizes = sizes[...]
+            self.memory = memory
+        }
+
+        func next() -> ByteBuffer? {
+            used.append(memory.used)
+            return sizes.popFirst().map { ByteBuffer(bytes: [UInt8](repeating: 7, count: $0)) }
+        }
+    }
+
+    @Test func anUploadHoldsMemoryOnlyForTheBytesThatHaveArrived() async throws {
+        let head = ByteBuffer(
+            string: "PUT /pics/a HTTP/1.1\r\nHost: a\r\nContent-Length: 9000000\r\n\r\n")
+        guard case .head(let request, _) = HTTPHeadParser.parse(head) else { throw S3Error.expired }
+        let chunk = 2 << 20
+        let sender = Sender([1, 2, 1000, 300_000, chunk - 301_003, 10, 10], memory)
+        let body = try CheckedBody(
+            sender, of: S3Call(request, domains: []), nil, limit: .max, in: share(.anonymous))
+        #expect(try await body.read(chunk).readableBytes == chunk)
+        #expect(memory.used == chunk)
+        #expect(try await body.read(chunk).readableBytes == 20)
+        #expect(sender.used == [0, 1, 4, 1024, 512 << 10, 0, 16, 32])
+    }
+}
