@@ -20,7 +20,7 @@ groups:
           action: "Start the missing masters. `weed status` names them."
       # A Pushgateway keeps a dead server's last values, so no other rule notices it.
       - alert: WeedPushesStopped
-        expr: time() - push_time_seconds{job=~"master|volumeServer"} > 300
+        expr: time() - push_time_seconds{job=~"master|volumeServer|s3"} > 300
         annotations:
           summary: "{{ $labels.instance }} has pushed no metrics for 5 minutes"
           action: Restart it. If it was removed, delete its group from the Pushgateway.
@@ -195,6 +195,22 @@ groups:
         annotations:
           summary: "No S3 gateway serves the {{ $value }} buckets"
           action: Start one. If one runs, check that it reaches the masters.
+      - alert: WeedS3KeysDiffer
+        expr: >-
+          (max without (instance, pod, node) (weed_s3_key_sets)
+          or max without (instance, pod, node) (last_over_time(weed_s3_key_sets[2m]))) > 1
+        for: 5m
+        annotations:
+          summary: "The S3 gateways have {{ $value }} different sets of keys, so a revoked key may still work"
+          action: "`weed status` names them. Give all the same key file."
+      - alert: WeedS3KeysSwitchedOff
+        expr: >-
+          (max without (instance, pod, node) (weed_s3_keys_switched_off)
+          or max without (instance, pod, node) (last_over_time(weed_s3_keys_switched_off[2m]))) > 0
+        for: 5m
+        annotations:
+          summary: An S3 gateway refuses a key, because it cannot obey a field in the key file
+          action: "`weed status` quotes the field."
       - alert: WeedS3RequestsFail
         # Status 501 only refuses a feature for which a client has asked.
         expr: sum by (instance) (rate(weed_s3_requests_total{code=~"50[037]"}[5m])) > 0.1

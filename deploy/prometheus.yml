@@ -7,6 +7,10 @@ scrape_configs:
   - job_name: seaweedfs-server
     static_configs:
       - targets: [10.0.0.1:9327, 10.0.0.2:9327, 10.0.0.3:9327]
+  # Gateways that run as processes of their own need a -metricsPort too.
+  # - job_name: seaweedfs-s3
+  #   static_configs:
+  #     - targets: [10.0.0.1:9329, 10.0.0.2:9329]
   # The backup's metrics come from the node exporter of its machine; see docs/operations/backup.md.
   # - job_name: node
   #   static_configs:

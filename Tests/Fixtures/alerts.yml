@@ -292,6 +292,15 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedNoGateway", alertstate="firing"})', eval_time: 6m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="WeedNoGateway", alertstate="firing"})', eval_time: 9m, exp_samples: [{value: 1}]}
+  - name: the gateways' keys differ during a short rollout, and later for good
+    interval: 1m
+    input_series:
+      - {series: 'weed_s3_key_sets{job="m", instance="a"}', values: 1 2 2 1x6 2x10}
+      - {series: 'weed_s3_keys_switched_off{job="m", instance="a"}', values: 0x9 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"WeedS3Keys.*", alertstate="firing"})', eval_time: 7m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="WeedS3KeysDiffer", alertstate="firing"})', eval_time: 17m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="WeedS3KeysSwitchedOff", alertstate="firing"})', eval_time: 17m, exp_samples: [{value: 1}]}
   - name: one gateway fails, and another refuses a feature
     interval: 1m
     input_series:

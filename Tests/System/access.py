@@ -158,6 +158,70 @@ def joining(lab):
     lab.wait("the listed server", lambda: lab.knows(f"{FAR}:8080"))
 
 
+def s3_port_alone(lab):
+    """The manual's first command for S3 opens no other port."""
+    scaffold, start = (line.split("#")[0].split()[1:] for line in (ROOT / "docs/s3.md").read_text().splitlines()[:15] if line.startswith("    weed "))
+    lab.tool(*scaffold)
+    with open(lab.directory / "server.log", "wb") as log:
+        lab.processes["server"] = subprocess.Popen([WEED, *start], stdout=log, stderr=log, cwd=lab.place("tool"), env=lab.environment)
+    lab.wait("the gateway", lambda: lab.http("GET", f"http://{NEAR}:8333/", far=True).status == 403)
+    listening = subprocess.run(["ss", "-Hltn"], capture_output=True, text=True, check=True).stdout
+    addresses = [line.split()[3] for line in listening.splitlines()]
+    assert len(addresses) == 5 and [one for one in addresses if not one.startswith(f"{LOCAL}:")] == ["0.0.0.0:8333"], addresses
+
+
+def strangers(lab):
+    """A cluster with S3 keeps the servers that it knows, names those that are not admitted, and takes no other."""
+    def troubles():
+        return {one["title"]: one for one in lab.http("GET", f"http://{NEAR}:9333/cluster/report").json().get("troubles", [])}
+
+    def restart(name, *words, **options):
+        lab.processes[name].kill(), lab.processes[name].wait()
+        lab.start(name, *words, **options)
+
+    def refused(name, *flags):
+        (lab.directory / f"{name}.log").write_text("")
+        lab.start(name, *volume, *flags, ip=FAR)
+        lab.wait(f"the refusal of {name}", lambda: "start the master with a -whiteList" in lab.log(name))
+        lab.processes[name].kill(), lab.processes[name].wait()
+    volume = "volume", f"-master={NEAR}:9333", "-insecure", "-preStopSeconds=0"
+    problem = "1 volume server is not admitted, but can receive S3 objects"
+    lab.start("master", "master")
+    lab.start("near", *volume), lab.start("old", *volume, ip=FAR)
+    lab.wait("both servers", lambda: lab.knows(f"{NEAR}:8080") and lab.knows(f"{FAR}:8080") and lab.assign("replication=001"))
+    assert problem not in troubles() and lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01", far=True)[0] != DENIED
+
+    # A gateway is enough, even for the next leader while it is away.
+    lab.tool("scaffold", "-config=s3", "-output=.")
+    lab.start("s3", "s3", f"-master={NEAR}:9333", f"-config={lab.place('tool')}/s3.json")
+    lab.wait("the gateway", lambda: "S3 gateway connected" in lab.log("master"))
+    lab.processes["s3"].kill()
+    restart("master", "master"), restart("old", *volume, ip=FAR)
+    refused("new", "-port=8081")
+    assert lab.wait("the known server", lambda: troubles().get(problem))["reasons"] == [f"{FAR}:8080 calls from {FAR}"]
+    assert troubles()["Unlisted callers were refused"]["reasons"] == [FAR]
+
+    # So is a bucket.
+    lab.wait("the end of the warm-up", lambda: lab.assign("collection=other"))
+    lab.tool("bucket", "create", f"-master={NEAR}:9333", "pics"), lab.tool("cluster", "forget", f"-master={NEAR}:9333", f"{NEAR}:8333")
+    refused("new", "-port=8081")
+    for method in ("Assign", "LeaseAdminToken"):
+        assert lab.call(19333, f"master_pb.Seaweed/{method}", far=True)[0] == DENIED, method
+
+    # The id of an admitted server, which its page shows, opens nothing, with its address or with another.
+    lab.processes["near"].terminate(), lab.processes["near"].wait()
+    shutil.copy(lab.place("near") / "vol_dir.uuid", lab.place("impostor"))
+    lab.processes["old"].terminate(), lab.processes["old"].wait()
+    refused("impostor", "-port=8082"), refused("impostor", f"-ip={NEAR}")
+    assert not lab.knows(f"{FAR}:8081") and not lab.knows(f"{FAR}:8082") and not lab.knows(f"{NEAR}:8080")
+
+    lab.start("new", *volume, "-port=8081", ip=FAR)
+    lab.configure("master", "guard.enforce = false")
+    lab.wait("the released behavior", lambda: lab.knows(f"{FAR}:8081") and not any("not admitted" in title for title in troubles()))
+    lab.configure("master", f'guard.white_list = "{NEAR},{FAR}"')
+    lab.wait("the admission", lambda: not any("nlisted" in title or "not admitted" in title for title in troubles()))
+
+
 def warning_period(lab):
     """The successor of a SeaweedFS master serves unlisted callers, without tokens, until told otherwise."""
     (lab.place("master") / "m9333").mkdir()
@@ -340,4 +404,4 @@ def main(*functions):
 
 
 if __name__ == "__main__":
-    main(joining, warning_period, lost_master, token_holder, rotation, commands, gateways)
+    main(joining, s3_port_alone, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways)

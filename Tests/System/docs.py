@@ -29,7 +29,7 @@ import private_network  # noqa: E402
 import skips  # noqa: E402
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
-PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "tools/README.md"]
+PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", ROOT / "tools/README.md"]
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
 INDEX = ROOT / "docs/README.md"
 PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8333, 8334, 9333, 9334, 9335) for grpc in (0, 10000)]

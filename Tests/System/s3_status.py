@@ -7,6 +7,8 @@
     findings    what stops a sweep is reported, also by another leader and gateway, until it is resolved
     overdue     a sweep that never ends
     key_file    a refused key file is reported until it is corrected or put back
+    twins       gateways whose keys differ, and one that dies, stops or is forgotten, also under a new leader
+    conditions  a gateway's clock, certificate, token key and security.toml, a server that refuses it, and its charts and pushes
     pages       the list of buckets, and hostile names in pages
     admitted    only admitted callers see names, also with TLS and tokens
     logs        the access log names a key's owner, and no log has a secret, a signature or a policy
@@ -17,8 +19,13 @@ The binary is WEED_BINARY. The servers use free ports on loopback.
 import contextlib
 import hmac
 import http.client
+import http.server
 import json
+import os
+import re
+import subprocess
 import sys
+import threading
 import time
 from html.parser import HTMLParser
 from pathlib import Path
@@ -44,6 +51,9 @@ class Lab(GatewayCluster):
 
     def gauge(self, name):
         return next(int(line.split()[1]) for line in self.request(self.metrics, "/metrics").body.decode().splitlines() if line.startswith(name + " "))
+
+    def page_text(self):
+        return re.sub(r"<[^>]*>", " ", self.request(self.leader().port, "/").body.decode())
 
     def issues(self, kind):
         return self.gauge(f'weed_buckets_with_issue{{issue="{kind}"}}')
@@ -87,12 +97,13 @@ def spare(lab, _):
     lab.wait("the gateway to be missed", lambda: lab.run("status", code=None, says="S3 gateways:     none seen"))
 
 
-@follows("bucket create", "restore", "bucket check", "volume delete")
+@follows("cluster forget", "bucket create", "restore", "bucket check", "volume delete")
 def missing(lab, _):
     lab.watched(1)
     lab.request(lab.servers[0].port, "/" + lab.ask("/dir/assign?collection=s3_old")["fid"], "PUT", b"ordinary")
     s3 = S3((gateway := lab.gateway()).port)
-    s3.put("pics"), s3.put("pics/a", b"a"), gateway.kill()
+    s3.put("pics"), s3.put("pics/a", b"a"), gateway.terminate()
+    follow(lab, *lab.advice("No S3 gateway is running"))
     lab.run("backup -dir=backup"), lab.healthy()
     # This is the first step of a creation, after which a gateway stores the descriptor.
     lab.request(lab.leader().port, "/bucket?action=create&bucket=unfinished", "POST")
@@ -201,7 +212,7 @@ def overdue(lab, _):
     lab.stop(server := lab.members(data)[0])
     gateway = lab.gateway("-sweepInterval=1s", "-sweepWait=1s")
     lab.wait("the note", lambda: lab.trouble("not been swept"))
-    gateway.kill(), lab.join(server), lab.healthy()
+    gateway.terminate(), lab.join(server), lab.healthy()
     check(lab.issues("sweepOverdue") == 1, "the bucket is not counted")
     follow(lab, *lab.advice("not been swept", code=0))
     check(not lab.trouble("not been swept"), "the note stays after a sweep")
@@ -217,6 +228,96 @@ def key_file(lab, _):
         check(b"weed_security_reload_failed 1" in lab.request(metrics, "/metrics").body, "no alert would fire")
         path.write_text(corrected), lab.healthy()
         check(b"weed_security_reload_failed 0" in lab.request(metrics, "/metrics").body, "the alert stays")
+
+
+def twins(lab, _):
+    def states():
+        return {entry["address"]: entry["state"] for entry in lab.ask("/cluster/report")["gatewayServers"]}
+    lab.begin(masters=3)
+    first, own, copy = lab.nodes[-1], lab.base / "s3.json", lab.base / "copy.json"
+    copy.write_text(json.dumps(json.loads(own.read_text()), indent=2, sort_keys=True))
+    second = lab.gateway(f"-config={copy}")
+    lab.wait("both gateways", lambda: states() == {first.address: "up", second.address: "up"}), lab.healthy()
+    own.write_text(own.read_text().replace("admin-secret", "rotated-secret"))
+    lab.advice("keys of the S3 gateways differ")
+    check(sorted(line.split()[-1] for line in lab.trouble("differ")["reasons"]) == sorted([first.address, second.address]), "the gateways are not named")
+    copy.write_text(own.read_text()), lab.healthy()
+
+    second.kill()
+    lab.advice("1 S3 gateway is not responding")
+    (leader := lab.leader()).kill()
+    lab.leader(), leader.start()
+    (forget,) = lab.advice("1 S3 gateway is not responding")
+    check(re.search(rf"{second.address} +not responding", lab.page_text()) and second.address in forget, "the page or the remedy lacks the gateway")
+    second.start(), lab.healthy()
+    second.terminate()
+    check(states()[second.address] == "stopped" and lab.run("status", says="1 S3 gateway is gone"), "a planned stop is a problem")
+    follow(lab, forget)
+    check(list(states()) == [first.address], "the gateway is still listed")
+
+
+def conditions(lab, _):
+    pushed = []
+
+    class Pushgateway(http.server.BaseHTTPRequestHandler):
+        def do_PUT(self):
+            pushed.append((self.path, self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_response(200), self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    def reported(title, reason):
+        lab.wait(title, lambda: any(reason in line for line in (lab.trouble(title) or {}).get("reasons", [])))
+        lab.run("status", code=1, says=title)
+
+    def settings(name, text):
+        (lab.base / name).mkdir(exist_ok=True), (lab.base / name / "security.toml").write_text(text)
+        return f"-config_dir={lab.base / name}"
+    threading.Thread(target=(receiver := http.server.HTTPServer((LOOPBACK, 0), Pushgateway)).serve_forever, daemon=True).start()
+    key = '[jwt.signing]\nkey = "{}"\n'.format
+    lab.program = lambda _: [lab.weed, f"-config_dir={lab.base / 'all'}"]
+    settings("all", key("right"))
+    lab.watched(1, f"-metrics.address={LOOPBACK}:{receiver.server_port}", "-metrics.intervalSeconds=1")
+    subprocess.run(["cc", "-shared", "-fPIC", ROOT / "Tests/System/lib/clock_shift.c", "-o", lab.base / "clock.so", "-ldl"], check=True)
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "10", "-subj", "/CN=s3", "-keyout", "s3.key", "-out", "s3.crt"],
+                   cwd=lab.base, check=True, capture_output=True)
+    gateway = lab.gateway(f"-metricsPort={(metrics := lab.free_port())}")
+    s3, name = S3(gateway.port), f"S3 gateway {gateway.address}"
+    s3.put("pics"), s3.put("pics/a", b"a"), lab.healthy()
+    check(re.search(rf"{gateway.address} +up +{re.escape(lab.ask('/cluster/report')['version'])}", lab.run("status")), "the table lacks the gateway")
+    lab.wait("a push", lambda: any("/job/s3/" in path and b"weed_s3_requests_total" in body for path, body in pushed))
+
+    def chart():
+        s3.get("pics/a")
+        rate = re.search(r"S3 requests/s\s+([\d.]+)", lab.page_text())
+        return rate and float(rate[1]) > 0
+    lab.wait("the chart", chart)
+
+    # The same process now has settings of its own, a certificate, and a clock that can be shifted.
+    gateway.terminate()
+    shifted = ["env", f"LD_PRELOAD={lab.base}/clock.so", f"CLOCK_SHIFT={lab.base}/shift"]
+    gateway.start([*shifted, lab.weed, settings("own", key("wrong")), *gateway.words[2:],
+                   f"-cert.file={lab.base}/s3.crt", f"-key.file={lab.base}/s3.key"])
+    reported("do not accept the tokens", gateway.address)
+    settings("own", "[jwt.signing")
+    reported("the reload failed", name)
+    settings("own", key("right")), lab.healthy()
+    check(b'weed_tls_certificate_expiry_timestamp_seconds{endpoint="s3"}' in lab.request(metrics, "/metrics").body, "no alert covers the certificate")
+    lab.run("status", says="expires in 9 days")
+    os.symlink(str(9 * 86400 + 43200), lab.base / "shift")
+    reported("Certificates are about to expire", name), reported("locks", name)
+    check(lab.gauge("weed_clock_difference_seconds") > 86400, "no alert covers the clock")
+    os.unlink(lab.base / "shift"), lab.healthy()
+
+    gateway.terminate()
+    gateway.start([word for word in gateway.words if not word.startswith(("-cert.", "-key."))])
+    lab.stop(server := lab.servers[0])
+    server.words.append("-whiteList=127.0.0.2")
+    lab.join(server)
+    lab.wait("a failure", lambda: s3.expect("InternalError", "GET", "pics/a"))
+    reported("cannot use some volume servers", "add it to the volume server's -whiteList")
+    lab.stop(server), server.words.pop(), lab.join(server), lab.healthy()
 
 
 class Page(HTMLParser):
@@ -320,4 +421,4 @@ def logs(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-status", __doc__, [spare, missing, given_up, findings, overdue, key_file, pages, admitted, logs], Lab)
+    run_scenarios("s3-status", __doc__, [spare, missing, given_up, findings, overdue, key_file, twins, conditions, pages, admitted, logs], Lab)

@@ -194,7 +194,9 @@ def full() -> list[Step]:
             "s3-drills": "Tests/System/s3_drills.py --only dead_disk,replaced_disk,full",
             "s3-mirror": "Tests/System/s3_mirror.py --only takeover,snapshot",
             "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
-            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,key_file,pages",
+            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
+            "s3-safety": "Tests/System/s3_safety.py --only key_file,uploads,downloads,thumbnails,logs",
+            "access": "Tests/System/access.py s3_port_alone strangers",
             "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {

@@ -169,7 +169,7 @@ s3:
   # With s3.example, the host photos.s3.example names a bucket, and the Ingress serves *.s3.example too.
   domainName: ""
   replicas: 2
-  # A gateway's transfers take up to 1 GiB before it slows its clients down, so a limit must be well above that.
+  # A gateway's transfers take up to 1 GiB, or -transferMemoryMB in extraArgs, so a limit must be well above that.
   resources:
     requests: {cpu: 250m, memory: 1536Mi}
   # Further flags of `weed s3`, such as -accessLog=-.
