@@ -64,7 +64,7 @@ let package = Package(
                 "CommandSupport", "Flags", "Gateway", "HTTPClient", "HTTPServer", "Images", "LMDB",
                 "Locks", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
                 "Needles", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
-                "ReplicaControl", "S3", "Security", "Sockets", "StorageCommands", "Volume",
+                "ReplicaControl", "S3Client", "Security", "Sockets", "StorageCommands", "Volume",
                 "VolumeAPI", "VolumeCopy", "WireMessages",
             ]),
         library(
@@ -130,11 +130,11 @@ let package = Package(
                 "Sockets", "WireMessages",
             ]),
         confined(
-            "Gateway",
+            "S3/Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
                 "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
-                "Platform", "S3", "Sockets",
+                "Platform", "S3Client", "Sockets",
             ]),
         library(
             "Commands/Backup",
@@ -167,9 +167,9 @@ let package = Package(
             ["Locks", "Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
-        library("Coordination/Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"]),
+        library("S3/Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"]),
         library(
-            "Coordination/BucketStorage",
+            "S3/BucketStorage",
             [
                 "BucketMessages", "Bytes", "Digests", "LMDB", "Locks", "Model", "Needles",
                 "Platform", "ReplicaControl", "Replication",
@@ -206,7 +206,7 @@ let package = Package(
             "Network/RPC",
             ["Access", "Bytes", "CNGHTTP2", "Locks", "Log", "Model", "Sockets", "WireMessages"]),
         library(
-            "Network/S3",
+            "Network/S3Client",
             [
                 "Bytes", "CExpat", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model",
                 "Platform", "Sockets",
@@ -367,7 +367,7 @@ let package = Package(
                 "Bytes", "DiskSupport", "Erasure", "Locks", "Log", "Model", "Needles", "Platform",
                 "ReplicaControl", "Replication", "Shards", "TestSupport",
             ]),
-        tests("S3Tests", ["HTTPClient", "Model", "S3"]),
+        tests("S3ClientTests", ["HTTPClient", "Model", "S3Client"]),
         tests("SecurityTests", ["Locks", "Security", "TestSupport"]),
         .testTarget(
             name: "SimulationTests",
@@ -389,7 +389,7 @@ let package = Package(
             [
                 "Access", "AdminClient", "AdminDocuments", "Bytes", "ClusterClient",
                 "ClusterCommands", "CommandSupport", "Flags", "HTTPServer", "Locks", "Log", "Model",
-                "Pages", "Platform", "Program", "RPC", "Raft", "S3", "Security", "Sockets",
+                "Pages", "Platform", "Program", "RPC", "Raft", "S3Client", "Security", "Sockets",
                 "StorageCommands", "TestSupport", "Volume",
             ]),
         .testTarget(

@@ -103,7 +103,7 @@ let package = Package(
                 "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(
-            "S3",
+            "S3Client",
             [
                 "Bytes", "CExpat", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model",
                 "Platform", "Sockets",
@@ -113,7 +113,7 @@ let package = Package(
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
                 "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
-                "Platform", "S3",
+                "Platform", "S3Client",
                 "Sockets",
             ]),
         .executableTarget(

@@ -146,7 +146,8 @@ private struct ModelTransfer: ReplicaTransfer {
 }
 
 extension ModelConnection: BucketAccess {
-    func perform<Value>(in name: BucketName, _ body: (Bucket) async throws -> Value) throws -> Value
+    func perform<Value>(in name: BucketName, _ body: (BucketHandle) async throws -> Value) throws
+        -> Value
     {
         throw ClientFailure("the model has no gateway")
     }

@@ -6,7 +6,7 @@ import Testing
 @testable import Model
 @testable import Pages
 @testable import RPC
-@testable import S3
+@testable import S3Client
 @testable import Volume
 
 /// Other programs and stored files depend on which characters each format escapes, and how.
@@ -31,7 +31,7 @@ import Testing
         check(plain: "-._~") { $0.queryEscaped }
         check(plain: "!$%&'()*+,-./:;=?@[]_~", PublicURL.escaped)
         check(plain: "-._") { TableQuery(prefixes: []) { _ in nil }.link(["q": $0], to: "t") }
-        let bucket = try #require(BucketURL("https://bucket.example/"))
+        let bucket = try #require(TierURL("https://bucket.example/"))
         let signer = Signer(region: "r", accessKey: "a", secretKey: "s")
         check(plain: "-._~") {
             signer.sign(S3Request(method: "GET", query: ["prefix": $0]), for: bucket, at: 0).target

@@ -3,7 +3,7 @@ import Security
 import Testing
 
 @testable import Program
-@testable import S3
+@testable import S3Client
 
 /// How the `[tier]` settings are read, without ever showing a secret.
 @Suite struct TierSettingsTests {

@@ -138,7 +138,7 @@ enum CollectionCommand {
                 try await delete()
             }
             if found.contains(where: \.isTiered) {
-                Terminal.error("weed: \(ObjectFolder.pruneAdvice)")
+                Terminal.error("weed: \(TierFolder.pruneAdvice)")
             }
             guard admin.format == .json else { return Terminal.out("\(summary): deleted") }
             var json = JSONWriter(pretty: true)

@@ -482,7 +482,7 @@ package final class ReplicaHost: Sendable {
         (status.history.firstWrite, status.history.formerSize) = volume.history
         if status.base != nil {
             status.localSize = volume.localSize
-            status.objectFault = ObjectCheck(of: volume)?.fault
+            status.objectFault = TierCheck(of: volume)?.fault
         }
         let scrub = volume.scrubStatus
         status.scrubbedAt = scrub.scrubbedAt ?? 0

@@ -36,7 +36,7 @@ package protocol ShardEnvironment: Sendable {
     /// Opens a stream to ``ShardHost/receive(_:)`` on another server.
     func send(_ upload: ShardUpload, to server: PeerAddress) throws(StepError) -> any ShardSink
     /// The bucket of tiered volumes.
-    var objectStore: (any ObjectStore)? { get }
+    var objectStore: (any TierStore)? { get }
     /// Requests a heartbeat, because ``ShardHost/shards`` has changed.
     func statusChanged()
 
@@ -48,7 +48,7 @@ package protocol ShardEnvironment: Sendable {
 }
 
 extension ShardEnvironment {
-    package var objectStore: (any ObjectStore)? { nil }
+    package var objectStore: (any TierStore)? { nil }
 
     /// Promises nothing, so that a shard counts against its directory until it is finished.
     package func measure(_ directory: Int) -> Bool { false }

@@ -21,7 +21,7 @@ package struct ShardCounters: Sendable, Equatable {
 /// The host has no thread. Its methods block unless they say otherwise, and may run concurrently.
 package final class ShardHost: Sendable {
     private let geometry: ShardGeometry
-    private let objectWriter: ObjectWriter
+    private let objectWriter: TierWriter
     private let scrubPeriod: UInt64
     private let maintenance: MaintenanceBudget?
     private let store: ShardStore
@@ -34,7 +34,7 @@ package final class ShardHost: Sendable {
     /// Creates a host without directories; `scrubPeriod` is in seconds, and 0 disables the scrub.
     package init(
         _ environment: any ShardEnvironment, geometry: ShardGeometry = ShardGeometry(),
-        objectWriter: ObjectWriter = ObjectWriter(),
+        objectWriter: TierWriter = TierWriter(),
         scrubPeriod: UInt64 = 0, maintenance: MaintenanceBudget? = nil, logger: Logger
     ) {
         self.geometry = geometry
@@ -107,7 +107,7 @@ package final class ShardHost: Sendable {
                     encoding, for: environment.volume(id, openedAs: openID),
                     JobPatience(.seconds(seconds)) { progress.isCancelled })
             case .describeUpload(let id, let encoding, let openID):
-                guard let store = environment.objectStore else { throw ObjectError.unconfigured }
+                guard let store = environment.objectStore else { throw TierError.unconfigured }
                 reply.encoding = try objectWriter.describe(
                     environment.volume(id, openedAs: openID), openedAs: openID, as: encoding,
                     for: store, progress)
@@ -129,7 +129,7 @@ package final class ShardHost: Sendable {
         }
         switch write.source {
         case .replica(let openID) where write.encoding.kind == .objects:
-            guard let store = environment.objectStore else { throw ObjectError.unconfigured }
+            guard let store = environment.objectStore else { throw TierError.unconfigured }
             return try objectWriter.upload(
                 environment.volume(write.volume.id, openedAs: openID), openedAs: openID,
                 as: write.encoding,
@@ -142,7 +142,7 @@ package final class ShardHost: Sendable {
     }
 
     private func find(_ encoding: Encoding, for volume: Volume, _ patience: JobPatience) throws {
-        guard volume.base == encoding, let check = ObjectCheck(of: volume) else {
+        guard volume.base == encoding, let check = TierCheck(of: volume) else {
             return try base(encoding, of: volume.id).waiting(patience).verify(
                 isCancelled: patience.isCancelled)
         }
@@ -207,7 +207,7 @@ package final class ShardHost: Sendable {
     /// Returns the source of a base, whose holders are tracked while it is retained; never blocks.
     package func base(_ encoding: Encoding, of volume: VolumeID) -> any BaseSource {
         if encoding.kind == .objects, encoding.isComplete, let store = environment.objectStore {
-            return ObjectBase(encoding, of: volume, in: store, firstTurn: environment.random())
+            return TierBase(encoding, of: volume, in: store, firstTurn: environment.random())
         }
         return Self.base(encoding, of: volume, maintenance) {
             .leader(locator.locations(of: $0), access)

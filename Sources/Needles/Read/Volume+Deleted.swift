@@ -89,7 +89,7 @@ extension DataFile {
     func outline(
         _ key: NeedleKey, _ entry: IndexEntry
     ) throws(NeedleError) -> (needle: StoredNeedle, size: UInt64)? {
-        if let needle = try ObjectTail(key, entry, in: self)?.read() {
+        if let needle = try TierTail(key, entry, in: self)?.read() {
             return (needle, needle.length)
         }
         guard entry.size > Record.emptyFileSize else {

@@ -14,7 +14,7 @@ extension Volume {
     func describeObject(
         _ key: NeedleKey, _ entry: IndexEntry, in data: DataFile, withFront: Bool = false
     ) throws(NeedleError) -> StoredNeedle? {
-        guard let tail = ObjectTail(key, entry, in: data), !isSuspect(key, in: data) else {
+        guard let tail = TierTail(key, entry, in: data), !isSuspect(key, in: data) else {
             return nil
         }
         return try tail.read(withFront: withFront)

@@ -15,7 +15,7 @@ public struct LiveNeedles: Sendable {
     private let acceptsOutdated: Bool
     private let omitsContent: Bool
     /// The files in the object store, if they are listed without their content, and so before the others.
-    private var objects: ObjectListing?
+    private var objects: TierListing?
     private var cursor: RecordCursor
     private var lookup = ScanLookup()
     /// The first damaged ranges, in file order.
@@ -34,7 +34,7 @@ public struct LiveNeedles: Sendable {
         let end: UInt64
         (generation, end) = volume.state.withLock { ($0.generation, $0.end) }
         let data = generation.data
-        objects = omitsContent ? ObjectListing(volume, data) : nil
+        objects = omitsContent ? TierListing(volume, data) : nil
         let start = objects == nil ? data.superBlock.firstRecord : data.firstLocalRecord
         cursor = RecordCursor(data, from: start, to: end, of: volume)
         if omitsContent { cursor.limitReadAhead() }

@@ -15,7 +15,7 @@ final class BaseReader: Sendable {
     let volume: VolumeID
     let encoding: Encoding
     /// What is known of the objects, which all readers of a replica share; `nil` for shards.
-    let watch: ObjectWatch?
+    let watch: TierWatch?
     /// Whether pages beyond repair read as filler, so that their records fail like damaged ones.
     ///
     /// Every other failure becomes ``NeedleError/baseUnreachable(_:)``.
@@ -42,7 +42,7 @@ final class BaseReader: Sendable {
         origin = source
         watch =
             encoding.kind == .objects
-            ? ObjectWatch(ObjectFolder(volume: volume, encoding: encoding.id)) : nil
+            ? TierWatch(TierFolder(volume: volume, encoding: encoding.id)) : nil
     }
 
     private init(

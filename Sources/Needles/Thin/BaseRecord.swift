@@ -15,7 +15,7 @@ final class BaseRecord: Sendable {
     fileprivate init(_ key: NeedleKey, _ entry: IndexEntry, in data: DataFile) throws(NeedleError) {
         self.data = data
         needle =
-            if let described = try ObjectTail(key, entry, in: data)?.read() { described } else {
+            if let described = try TierTail(key, entry, in: data)?.read() { described } else {
                 try data.read(key, entry)
             }
         row = BaseRow(needle, entry, data.summary(of: needle))

@@ -267,7 +267,7 @@ final class Rebaser {
         do throws(NeedleError) {
             // A forced decode has to know that all of a record is there before it writes any of it.
             let isCheckedLater = bytes == nil && !request.acceptsLoss
-            let described = isCheckedLater ? try ObjectTail(key, entry, in: view)?.read() : nil
+            let described = isCheckedLater ? try TierTail(key, entry, in: view)?.read() : nil
             try progress.copier.copyLive(key, entry, loaded: bytes, described: described, now: now)
         } catch {
             guard error.isBaseUnreachable else { throw error }

@@ -104,7 +104,7 @@ package struct Encoding: Sendable, Hashable {
         guard isComplete else { return baseSize == 0 && blockSize == 0 && pageSize == 0 }
         guard (1...Encoding.baseSizeLimit).contains(baseSize), pageSize > 0 else { return false }
         guard let ratio else {
-            return checksums.count == 1 && blockSize == 0 && partCount <= ObjectFolder.partLimit
+            return checksums.count == 1 && blockSize == 0 && partCount <= TierFolder.partLimit
         }
         return checksums.count == ratio.total && (1...Encoding.blockSizeLimit).contains(blockSize)
             && blockSize % pageSize == 0

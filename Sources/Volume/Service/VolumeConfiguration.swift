@@ -45,7 +45,7 @@ public struct VolumeConfiguration: Sendable {
     /// The name of the machine, by which the leader keeps replicas apart; empty to go by the address.
     public var hostID = ""
     /// The bucket of tiered volumes.
-    package var objectStore: (any ObjectStore)?
+    package var objectStore: (any TierStore)?
     /// The maximum size of an upload as received, in bytes.
     public var fileSizeLimit: UInt64 = 256 << 20
     /// How reads of volumes on other servers are handled.

@@ -31,7 +31,7 @@ struct ServerShardEnvironment: ShardEnvironment {
     let state: ServerState
     let address: OwnAddress
     let locator: (any ShardLocator)?
-    let objectStore: (any ObjectStore)?
+    let objectStore: (any TierStore)?
 
     func volume(_ id: VolumeID, openedAs openID: OpenID) throws(StepError) -> Volume {
         guard let volume = server.volume(id) else { throw StepError(NeedleError.noVolume(id)) }

@@ -26,7 +26,7 @@ package final class ShardService: Sendable {
     /// Threads for the checks of tiered volumes, each of which has at most one queued.
     private let listers = WorkerPool(name: "tier-check", upTo: 4)
     private let bases: BaseSources
-    private let objectStore: (any ObjectStore)?
+    private let objectStore: (any TierStore)?
     private let directories: Directories
     private let upkeep = Mutex<[Task<Void, Never>]>([])
     private let warnings = Mutex<[String]>([])
@@ -121,7 +121,7 @@ package final class ShardService: Sendable {
             tick.isProbe = true
             var warnings: [String] = []
             for id in bases.tiered.sorted() {
-                guard let check = store.volume(id).flatMap(ObjectCheck.init) else { continue }
+                guard let check = store.volume(id).flatMap(TierCheck.init) else { continue }
                 if check.tick(tick) { listers.submit { check.run() } }
                 tick.isProbe = false
                 if warnings.count < ServerCondition.tierWarningLimit, let warning = check.warning {

@@ -96,7 +96,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             ShardNetwork(server: self),
             geometry: machine.sizes.isEmpty
                 ? ShardGeometry(pageSize: 128, blockLimit: 256) : ShardGeometry(),
-            objectWriter: ObjectWriter(partBytes: 256, lanes: 1),
+            objectWriter: TierWriter(partBytes: 256, lanes: 1),
             scrubPeriod: world.scrubsAmongFaults == nil ? 0 : World.scrubPeriod, logger: logger)
         for (number, directory) in machine.directories.enumerated() {
             shards?.open(
@@ -257,7 +257,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         if world.chance(10) { for volume in openVolumes { volume.checkpointIfStale() } }
         if world.chance(20) { for volume in openVolumes { host.claim(volume) } }
         shards?.refreshLocations()
-        for check in openVolumes.compactMap(ObjectCheck.init) where check.tick(.init(now: now)) {
+        for check in openVolumes.compactMap(TierCheck.init) where check.tick(.init(now: now)) {
             check.run()
         }
         for number in machine.directories.indices { shards?.tick(directory: number) }

@@ -93,13 +93,13 @@ final class ShardChecker {
         }
     }
 
-    func noteLoss(of folder: ObjectFolder) {
+    func noteLoss(of folder: TierFolder) {
         lost[folder.encoding] = world.now
         noteFault()
     }
 
     /// Invariant 21: objects are deleted only if they are retired, and hold the last copy of nothing.
-    func checkPruning(of folder: ObjectFolder) {
+    func checkPruning(of folder: TierFolder) {
         guard let retirement = retirements[folder.encoding] else {
             return world.fail(21, "\(folder.prefix) is deleted, but was never retired")
         }

@@ -15,7 +15,7 @@ struct ShardNetwork: ShardEnvironment {
     let server: Server
 
     var world: World { server.world }
-    var objectStore: (any ObjectStore)? { BucketClient(server: server) }
+    var objectStore: (any TierStore)? { BucketClient(server: server) }
     var now: Duration { server.now }
     var wallClock: UInt64 { server.wallClock }
 

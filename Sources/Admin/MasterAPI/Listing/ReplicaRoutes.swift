@@ -40,7 +40,7 @@ extension LeaderView {
                 break
             }
             written += 1
-            if showsObjects, let use = health(of: id).map({ ObjectUse($0, conditions) }) {
+            if showsObjects, let use = health(of: id).map({ TierUse($0, conditions) }) {
                 entry.usedEncodings = use.used.map { Encoding.name(of: $0) }
                 entry.retiredEncodings = use.retired.map { Encoding.name(of: $0) }
                 entry.resumableEncoding = use.resumable.map { Encoding.name(of: $0) }

@@ -78,7 +78,7 @@ enum VolumePage {
         if let base = set.base?.encoding {
             page.facts.append(
                 base.ratio.map { ("Erasure coding", "\($0)") } ?? (
-                    "Objects", ObjectFolder(volume: id, encoding: base.id).prefix
+                    "Objects", TierFolder(volume: id, encoding: base.id).prefix
                 ))
         }
         if case let rows = ShardRow.all(of: set), !rows.isEmpty {

@@ -99,7 +99,7 @@ extension VolumeRPCService {
         }
         return try await read(id, absent: "\(LegacyError.missingVolume) \(id)") { volume in
             // Once objects are known to be lost, only a whole read tells which files they held.
-            let isWhole = verifiesTiered || ObjectCheck(of: volume)?.fault?.isLoss == true
+            let isWhole = verifiesTiered || TierCheck(of: volume)?.fault?.isLoss == true
             do {
                 return try volume.cookie(of: key).flatMap {
                     try volume.read(

@@ -10,7 +10,7 @@ struct TierSummary {
 
     var issue: HealthIssue? {
         let reasons = service.store.volumes.map(\.id).sorted().compactMap { id -> String? in
-            guard let fault = service.store.volume(id).flatMap(ObjectCheck.init)?.fault,
+            guard let fault = service.store.volume(id).flatMap(TierCheck.init)?.fault,
                 fault != .unchecked
             else { return nil }
             return "volume \(id): \(fault)"
@@ -32,7 +32,7 @@ struct TierSummary {
     }
 
     func write(to text: inout MetricsText) {
-        let traffic = service.configuration.objectStore?.traffic ?? ObjectTraffic()
+        let traffic = service.configuration.objectStore?.traffic ?? TierTraffic()
         text.counter("weed_tier_requests_total", "Requests to the object store, with retries.") {
             $0.add(traffic.requests)
         }

@@ -5,6 +5,6 @@ package import Model
 package protocol BucketAccess: Sendable {
     /// Runs `body` on an event loop, which it should not block.
     func perform<Value: Sendable>(
-        in name: BucketName, _ body: @escaping @Sendable (Bucket) async throws -> Value
+        in name: BucketName, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) async throws -> Value
 }

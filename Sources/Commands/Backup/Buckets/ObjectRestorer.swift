@@ -78,7 +78,7 @@ final class ObjectRestorer: Sendable {
         { [chunks] id in await Task.detached { await chunks.read(id) }.value }
     }
 
-    private func repair(_ bucket: Bucket) -> BucketRepair {
+    private func repair(_ bucket: BucketHandle) -> BucketRepair {
         BucketRepair(bucket, isDryRun: options.isDryRun, saved: savedChunks) {
             [self] name, outcome in
             guard outcome == .lost else { return findings.withLock { $0.restored += 1 } }
@@ -168,7 +168,7 @@ final class ObjectRestorer: Sendable {
     }
 
     /// Pairs saved records with the present ones that still lack data, since clients may have replaced some.
-    private func withLostVersions(_ records: [NameRecord], in bucket: Bucket) async throws
+    private func withLostVersions(_ records: [NameRecord], in bucket: BucketHandle) async throws
         -> [(record: NameRecord, current: NameRecord?)]
     {
         let present = try await Self.look(for: records, in: bucket)
@@ -307,7 +307,7 @@ final class ObjectRestorer: Sendable {
         }
     }
 
-    private static func look(for records: [NameRecord], in bucket: Bucket) async throws
+    private static func look(for records: [NameRecord], in bucket: BucketHandle) async throws
         -> [[UInt8]: NameRecord]
     {
         try await withThrowingTaskGroup(of: NameRecord?.self) { group in

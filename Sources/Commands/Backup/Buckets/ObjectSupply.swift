@@ -84,7 +84,9 @@ package struct ClusterObjects: ObjectSupply {
         _ = try run { try await BucketLife($0).creationTime() }
     }
 
-    private func run<Value: Sendable>(_ body: @escaping @Sendable (Bucket) async throws -> Value)
+    private func run<Value: Sendable>(
+        _ body: @escaping @Sendable (BucketHandle) async throws -> Value
+    )
         throws -> Value
     {
         try Work.run { () async throws(ClientFailure) in

@@ -50,9 +50,9 @@ struct BucketSession: BucketAccess {
     }
 
     func perform<Value: Sendable>(
-        in name: BucketName, _ body: @escaping @Sendable (Bucket) async throws -> Value
+        in name: BucketName, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) async throws -> Value {
-        try await perform { try await body(Bucket(name, link, cache)) }
+        try await perform { try await body(BucketHandle(name, link, cache)) }
     }
 
     /// Returns a function that tells whether a check or sweep has left objects of a bucket without data.
@@ -78,9 +78,9 @@ struct BucketSession: BucketAccess {
     }
 
     func run<Value: Sendable>(
-        in name: String, _ body: @escaping @Sendable (Bucket) async throws -> Value
+        in name: String, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) throws -> Value {
         guard let name = BucketName(name) else { throw UsageError(BucketName.rule) }
-        return try run { try await body(Bucket(name, link, cache)) }
+        return try run { try await body(BucketHandle(name, link, cache)) }
     }
 }

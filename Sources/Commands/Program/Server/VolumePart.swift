@@ -9,7 +9,7 @@ import Needles
 import MasterClient
 import PeerCalls
 import RPC
-import S3
+import S3Client
 import Volume
 import VolumeAPI
 

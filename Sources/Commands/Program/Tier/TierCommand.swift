@@ -32,7 +32,7 @@ enum TierCommand {
         init(_ flags: FlagReader) { admin = AdminFlags(flags) }
 
         func run() throws {
-            let rows = try BucketSurvey(admin.masters).rows()
+            let rows = try TierSurvey(admin.masters).rows()
             guard admin.format == .text else { return Terminal.out(json(rows)) }
             var table = TextTable("VOLUME#", "KEY", "OBJECTS#", "SIZE#", "STATE")
             for row in rows {
@@ -65,7 +65,7 @@ enum TierCommand {
         }
 
         func preview(_ preview: Preview) throws {
-            for row in try BucketSurvey(admin.masters).rows() where row.state == .retired {
+            for row in try TierSurvey(admin.masters).rows() where row.state == .retired {
                 preview.add(row.key, volume: row.folder.volume) {
                     "would be deleted: \(amount([row]))"
                 }
@@ -73,14 +73,14 @@ enum TierCommand {
         }
 
         func run() throws {
-            let survey = try BucketSurvey(admin.masters)
+            let survey = try TierSurvey(admin.masters)
             let rows = try survey.rows()
             let retired = rows.filter { $0.state == .retired }
             let unlisted = rows.filter { $0.state == .unlisted }
             if !retired.isEmpty {
                 try Confirmation.ask("retired: \(amount(retired))", isGiven: isConfirmed)
             }
-            var deleted: [BucketSurvey.Row] = []
+            var deleted: [TierSurvey.Row] = []
             defer {
                 Terminal.out(admin.format == .json ? json(deleted) : "deleted \(amount(deleted))")
             }
@@ -97,12 +97,12 @@ enum TierCommand {
     }
 
     /// Describes the number and size of the objects in some folders, as in "3 objects (40 MB)".
-    private static func amount(_ rows: [BucketSurvey.Row]) -> String {
+    private static func amount(_ rows: [TierSurvey.Row]) -> String {
         Quantity.count(rows.reduce(0) { $0 + $1.objects }, "object")
             + " (\(Quantity.size(rows.reduce(0) { $0 &+ $1.bytes })))"
     }
 
-    private static func json(_ rows: [BucketSurvey.Row]) -> String {
+    private static func json(_ rows: [TierSurvey.Row]) -> String {
         var json = JSONWriter(pretty: true)
         json.array { list in
             for row in rows {

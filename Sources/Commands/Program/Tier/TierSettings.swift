@@ -2,7 +2,7 @@ import FoundationEssentials
 import ClusterClient
 import CommandSupport
 import Model
-import S3
+import S3Client
 import Security
 import Sockets
 
@@ -40,7 +40,7 @@ enum TierSettings {
             }
             return value
         }
-        guard let url = BucketURL(try required("tier.url")) else {
+        guard let url = TierURL(try required("tier.url")) else {
             throw settings.error(
                 "tier.url",
                 "must be like https://bucket.host or https://host:9000/bucket, without keys; "

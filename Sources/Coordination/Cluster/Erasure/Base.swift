@@ -16,7 +16,7 @@ package struct Base: Sendable {
     let isDoubtful: Bool
 
     /// The gravest fault that a replica reports about the objects, with that replica's server.
-    let fault: (server: String, reason: ObjectFault)?
+    let fault: (server: String, reason: TierFault)?
 
     init(_ encoding: Encoding, in set: ReplicaSet) {
         self.encoding = encoding

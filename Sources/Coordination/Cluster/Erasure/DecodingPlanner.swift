@@ -122,7 +122,7 @@ struct DecodingPlanner<Map: ClusterMap> {
             RoomClaim($0.rewrittenSize, on: $0.server.key, in: $0.directory, for: set)
         }
         if !rest.isEmpty { job.replication = replication }
-        if set.isTiered { job.remark = ObjectFolder.pruneAdvice }
+        if set.isTiered { job.remark = TierFolder.pruneAdvice }
         if force { job.expectedShards = set.shardSets.flatMap(\.sources) }
         return job
     }

@@ -354,7 +354,7 @@ struct RequestPlanner<Map: ClusterMap> {
                 "the replicas on \(away.listed(8)) are deleted when those servers return"
                 + (set.isCatalogEnabled ? "" : ", if this master still leads then")
         }
-        if set.isTiered { job.remark += (away.isEmpty ? "" : "; ") + ObjectFolder.pruneAdvice }
+        if set.isTiered { job.remark += (away.isEmpty ? "" : "; ") + TierFolder.pruneAdvice }
         return job
     }
 

@@ -27,7 +27,7 @@ extension ReplicaStatus {
         if !message.base.isEmpty {
             base = Encoding(bytes: message.base)
             localSize = message.localSize
-            objectFault = ObjectFault(code: message.objectFault, message.objectError)
+            objectFault = TierFault(code: message.objectFault, message.objectError)
         }
         scrubbedAt = message.scrubbedAt
         isScrubOverdue = message.scrubOverdue

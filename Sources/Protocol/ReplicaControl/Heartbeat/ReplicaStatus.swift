@@ -69,7 +69,7 @@ package struct ReplicaStatus: Sendable, Hashable {
     /// The size of a thin replica's own file, without the base; 0 for a full replica.
     package var localSize: UInt64 = 0
     /// What keeps a tiered replica from its objects.
-    package var objectFault: ObjectFault?
+    package var objectFault: TierFault?
 
     // The remaining fields describe the replica's persistent state, its `.replica` file. They are
     // left out of the heartbeat's checksum (`ReplicaList.digest`), because a master of release 0.2

@@ -12,7 +12,7 @@ struct GatewayClient: Sendable {
     private struct ConditionFailed: Error {}
 
     let request: GatewayRequest
-    let bucket: Bucket
+    let bucket: BucketHandle
     /// The role in a mirror that the site had when the request began.
     private let role: SiteState?
 

@@ -51,7 +51,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     private var site: BucketSite { gateway.site }
     private var world: World { site.world }
 
-    func bucket(_ name: BucketName) -> Bucket { Bucket(name, self, gateway.cache) }
+    func bucket(_ name: BucketName) -> BucketHandle { BucketHandle(name, self, gateway.cache) }
 
     /// Waits while the gateway is paused, and throws once it is dead.
     private func proceed(orThrow kind: BucketError.Kind) async throws(BucketError) {

@@ -16,13 +16,13 @@ final class SimulatedBucket {
     /// When the store last denied having objects of each encoding, or did not answer a read of one.
     var denials: [EncodingID: Ticks] = [:]
 
-    var folders: [ObjectFolder] {
-        Set(objects.keys.compactMap { ObjectFolder.parse($0)?.folder }).sorted {
+    var folders: [TierFolder] {
+        Set(objects.keys.compactMap { TierFolder.parse($0)?.folder }).sorted {
             $0.prefix < $1.prefix
         }
     }
 
-    func keys(in folder: ObjectFolder) -> [String] {
+    func keys(in folder: TierFolder) -> [String] {
         objects.keys.filter { $0.hasPrefix(folder.prefix) }.sorted()
     }
 
@@ -34,7 +34,7 @@ final class SimulatedBucket {
 
     /// Returns a range of a base, or `nil` if one of its objects is gone.
     func bytes(_ range: Range<UInt64>, of encoding: Encoding, in id: VolumeID) -> [UInt8]? {
-        let folder = ObjectFolder(volume: id, encoding: encoding.id)
+        let folder = TierFolder(volume: id, encoding: encoding.id)
         let size = UInt64(encoding.pageSize)
         var bytes: [UInt8] = []
         for part in range.lowerBound / size...(range.upperBound - 1) / size {
@@ -48,19 +48,19 @@ final class SimulatedBucket {
 }
 
 /// One server's client of the bucket.
-struct BucketClient: ObjectStore {
+struct BucketClient: TierStore {
     let server: Server
     /// Calls take no simulated time, so a job's wait shows as a call that throttling does not fail.
     var waits = false
 
     private var world: World { server.world }
     var location: String? { "bucket" }
-    var traffic: ObjectTraffic { ObjectTraffic() }
+    var traffic: TierTraffic { TierTraffic() }
 
     var settingsVersion: Int { 0 }
     func close() {}
 
-    func waiting(_ patience: JobPatience) -> any ObjectStore {
+    func waiting(_ patience: JobPatience) -> any TierStore {
         BucketClient(server: server, waits: world.plant != .impatientJob)
     }
 
@@ -76,35 +76,35 @@ struct BucketClient: ObjectStore {
         return true
     }
 
-    private func reach() throws(ObjectError) -> SimulatedBucket {
+    private func reach() throws(TierError) -> SimulatedBucket {
         guard server.isAlive, let bucket = world.tier?.bucket(of: server.machine),
             !has(.outage, bucket), !has(.throttling, bucket) || waits,
             !has(.flakiness, bucket) || world.chance(80)
-        else { throw ObjectError(.unavailable, "no answer") }
+        else { throw TierError(.unavailable, "no answer") }
         return bucket
     }
 
-    func put(_ key: String, _ bytes: [UInt8]) throws(ObjectError) -> ObjectFacts {
+    func put(_ key: String, _ bytes: [UInt8]) throws(TierError) -> TierFacts {
         let bucket = try reach()
         if !key.hasSuffix("/000000"), has(.interruptedUploads, bucket) {
-            throw ObjectError(.refused, "full")
+            throw TierError(.refused, "full")
         }
         bucket.uploadedBytes += bytes.count
         if bucket.objects[key] != nil, bucket.uploads[key] != bytes {
             world.fail(20, "\(server.name) replaces \(key)")
         }
-        if has(.droppedUploads, bucket), world.chance(50) { return ObjectFacts() }
+        if has(.droppedUploads, bucket), world.chance(50) { return TierFacts() }
         bucket.objects[key] = bytes
         bucket.uploads[key] = bytes
         if has(.changedUploads, bucket) {
             bucket.objects[key]?[world.pick(0...bytes.count - 1)] ^= 4
         }
         _ = try reach()
-        return ObjectFacts()
+        return TierFacts()
     }
 
     func read(_ key: String, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer)
-        throws(ObjectError) -> ObjectFacts
+        throws(TierError) -> TierFacts
     {
         let bucket: SimulatedBucket
         do { bucket = try reach() } catch {
@@ -112,22 +112,22 @@ struct BucketClient: ObjectStore {
             throw error
         }
         if has(.refusedReads, bucket), world.plant != .listingAlone {
-            throw ObjectError(.refused, "denied")
+            throw TierError(.refused, "denied")
         }
         guard let object = bucket.objects[key], !hides(key, bucket),
             Int(offset) + buffer.count <= object.count
         else {
-            throw ObjectError(.missing, "no such key")
+            throw TierError(.missing, "no such key")
         }
         unsafe buffer.copyBytes(from: object.dropFirst(Int(offset)).prefix(buffer.count))
         bucket.downloadedBytes += buffer.count
         if has(.changedReads, bucket) { unsafe buffer[world.pick(0...buffer.count - 1)] ^= 4 }
-        return ObjectFacts(size: UInt64(object.count))
+        return TierFacts(size: UInt64(object.count))
     }
 
-    func list(prefix: String, _ body: (ListedObject) -> Void) throws(ObjectError) {
+    func list(prefix: String, _ body: (ListedObject) -> Void) throws(TierError) {
         let bucket = try reach()
-        if has(.refusedListings, bucket) { throw ObjectError(.refused, "denied") }
+        if has(.refusedListings, bucket) { throw TierError(.refused, "denied") }
         guard !hides(prefix, bucket), !has(.staleListings, bucket) else { return }
         for (key, bytes) in bucket.objects where key.hasPrefix(prefix) {
             body(ListedObject(key: key, size: UInt64(bytes.count)))

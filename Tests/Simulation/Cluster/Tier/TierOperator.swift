@@ -54,12 +54,12 @@ final class TierOperator: @unchecked Sendable {
         misdirected = nil
         for volume in world.machines.compactMap(\.server).flatMap(\.openVolumes)
         where volume.base.map({ world.shards.lost[$0.id] != nil }) == true {
-            ObjectCheck(of: volume)?.run()
+            TierCheck(of: volume)?.run()
         }
     }
 
     func lose(_ key: String) {
-        guard let folder = ObjectFolder.parse(key)?.folder else { return }
+        guard let folder = TierFolder.parse(key)?.folder else { return }
         world.tell("* \(key) is lost")
         world.coverage.count("lost objects")
         bucket.objects[key] = nil
@@ -70,7 +70,7 @@ final class TierOperator: @unchecked Sendable {
     func prune() {
         guard let leader = world.leader else { return }
         for folder in bucket.folders {
-            let use = world.health(of: folder.volume).map { ObjectUse($0, leader.conditions) }
+            let use = world.health(of: folder.volume).map { TierUse($0, leader.conditions) }
             let isUnused = use?.used.contains(folder.encoding) != true
             if use?.retired.contains(folder.encoding) == true
                 || (world.plant == .unlistedObjects && isUnused)
@@ -87,7 +87,7 @@ final class TierOperator: @unchecked Sendable {
         }
     }
 
-    private func delete(_ folder: ObjectFolder) {
+    private func delete(_ folder: TierFolder) {
         world.tell("\(folder.prefix) is pruned")
         world.coverage.count("pruned folders")
         for key in bucket.keys(in: folder) { bucket.objects[key] = nil }

@@ -1,0 +1,142 @@
+package import BucketMessages
+import Locks
+package import Model
+
+/// One request's access to a bucket, which finds the servers and tries them in turn.
+///
+/// The first response ties the request to a names volume, so it never reaches a later bucket of the
+/// same name.
+package final class BucketHandle: Sendable {
+    package let name: BucketName
+    let environment: any BucketEnvironment
+    let cache: BucketCache
+    private let began: Duration
+    private let tiedVolume = Mutex<VolumeID>(0)
+
+    package init(_ name: BucketName, _ environment: any BucketEnvironment, _ cache: BucketCache) {
+        self.name = name
+        self.environment = environment
+        self.cache = cache
+        began = environment.now
+    }
+
+    /// The names volume, or 0 before the first response.
+    var id: VolumeID { tiedVolume.withLock { $0 } }
+
+    /// Returns the same bucket for a new request, whose time limit begins now.
+    func renewed() -> BucketHandle {
+        let new = BucketHandle(name, environment, cache)
+        new.tiedVolume.withLock { $0 = id }
+        return new
+    }
+
+    var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }
+
+    /// Returns one page of objects or uploads.
+    package func list(_ query: ListQuery) async throws -> (names: [ListedName], isTruncated: Bool) {
+        let reply = try await call(.list(query))
+        return (reply.names, reply.isTruncated)
+    }
+
+    /// Has a member of the names volume, or of a `data` volume, serve a request.
+    @discardableResult
+    func call(_ operation: HostRequest.Operation, data: VolumeID? = nil) async throws(BucketError)
+        -> HostReply
+    {
+        let subject = data.map(BucketCache.Subject.data) ?? .names(name)
+        var retries = Retries(environment, within: operation.retryLimit)
+        var place = try await place(of: subject)
+        while true {
+            var errors: [BucketError] = []
+            for server in cache.ordered(place.servers, now: environment.now) {
+                do {
+                    let reply = try await send(operation, in: place.volume, to: server)
+                    if data == nil { tiedVolume.withLock { $0 = place.volume } }
+                    return reply
+                } catch {
+                    guard [.unavailable, .failed, .full].contains(error.kind) else { throw error }
+                    errors.append(BucketError(error.kind, "\(server): \(error)"))
+                }
+            }
+            let tried = place.servers
+            do {
+                place = try await lookUp(subject)
+            } catch {
+                // The known servers go on without a leader.
+                guard error.kind == .unavailable else { throw error }
+            }
+            let error =
+                errors.first { $0.kind == .unavailable } ?? errors.first
+                ?? BucketError(
+                    .unavailable, "no server has volume \(place.volume): see `weed status`")
+            guard error.kind == .unavailable || place.servers != tried else { throw error }
+            try await retries.pause(after: error)
+        }
+    }
+
+    /// Sends a request to one server.
+    func send(_ operation: HostRequest.Operation, in volume: VolumeID, to server: String)
+        async throws(BucketError) -> HostReply
+    {
+        if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
+        do {
+            return try await environment.send(
+                HostRequest(operation, in: volume, of: name), to: server, timeout: operation.timeout
+            )
+        } catch {
+            guard error.kind == .unknown, operation.isRepeatable else { throw error }
+            cache.noteSilence(of: server, now: environment.now)
+            throw BucketError(.unavailable, error.description)
+        }
+    }
+
+    /// Throws if a sweep may by now have taken the request's files for unused.
+    func requireTime() throws(BucketError) {
+        let limit = cache.settings.installLimit
+        guard environment.now - began >= limit else { return }
+        throw BucketError(
+            .tooSlow,
+            "the request has taken over \(limit.components.seconds) s: upload smaller parts")
+    }
+
+    private func place(of subject: BucketCache.Subject) async throws(BucketError)
+        -> BucketCache.Place
+    {
+        guard let (place, isDue) = cache.place(of: subject, now: environment.now),
+            subject != .names(name) || id == 0 || id == place.volume
+        else { return try await lookUp(subject, isPatient: true) }
+        if isDue { environment.spawn { _ = try? await self.lookUp(subject) } }
+        return place
+    }
+
+    private func lookUp(_ subject: BucketCache.Subject, isPatient: Bool = false)
+        async throws(BucketError)
+        -> BucketCache.Place
+    {
+        var request = LeaderRequest(.find, name, volume: id)
+        if case .data(let volume) = subject { request = LeaderRequest(.locate, volume: volume) }
+        do {
+            let reply =
+                try await isPatient ? environment.askPatiently(request) : environment.ask(request)
+            return cache.note(reply, for: subject, now: environment.now)
+        } catch {
+            if error.kind != .unavailable { cache.forget(subject) }
+            throw error
+        }
+    }
+}
+
+extension HostRequest.Operation {
+    /// How long one server may stay silent; a change may have to wait for a new epoch.
+    fileprivate var timeout: Duration { if case .read = self { .seconds(5) } else { .seconds(15) } }
+
+    /// For how long the servers are tried again.
+    fileprivate var retryLimit: Duration {
+        switch self {
+        // A new file can go to another volume.
+        case .writeFile: .zero
+        case .list: .seconds(45)
+        default: .seconds(20)
+        }
+    }
+}

@@ -1,0 +1,123 @@
+import BucketMessages
+package import Model
+
+/// Creates and deletes a bucket.
+package struct BucketLife {
+    private let bucket: BucketHandle
+
+    package init(_ bucket: BucketHandle) { self.bucket = bucket }
+
+    private var environment: any BucketEnvironment { bucket.environment }
+    private var records: Records { bucket.records }
+
+    package static func all(_ environment: any BucketEnvironment) async throws -> [BucketName] {
+        try await environment.askPatiently(LeaderRequest(.list)).buckets.compactMap {
+            BucketName($0)
+        }
+    }
+
+    /// Returns the names volume, or `nil` if the cluster has none, or several.
+    package func namesVolume() async throws -> VolumeID? {
+        do {
+            return try await environment.askPatiently(LeaderRequest(.find, bucket.name)).volume
+        } catch {
+            guard error.kind == .noBucket || error.kind == .failed else { throw error }
+            return nil
+        }
+    }
+
+    /// Returns when the bucket was created, in Unix milliseconds.
+    package func creationTime() async throws -> UInt64 {
+        guard let descriptor = try await records.read(RecordKey.descriptor) else {
+            throw BucketError(.failed, "bucket \(bucket.name) is unfinished: create it again")
+        }
+        return descriptor.modified
+    }
+
+    /// Counts the objects and their bytes, by a listing of all.
+    package func usage() async throws -> (objects: Int, bytes: UInt64) {
+        var usage = (objects: 0, bytes: UInt64(0))
+        var query = ListQuery()
+        while true {
+            let page = try await bucket.list(query)
+            usage.objects += page.names.count
+            usage.bytes += page.names.reduce(0) { $0 + ($1.summary?.size ?? 0) }
+            guard page.isTruncated, let last = page.names.last else { return usage }
+            query.after = last.name
+        }
+    }
+
+    /// Returns whether a creation would make a new bucket, or throws why it would fail.
+    package func needsCreation() async throws -> Bool {
+        try await environment.askPatiently(LeaderRequest(.preview, bucket.name)).volume == 0
+    }
+
+    /// Creates the bucket, or finishes its creation, or does nothing.
+    package func create() async throws {
+        let reply = try await environment.askPatiently(LeaderRequest(.create, bucket.name))
+        bucket.cache.note(reply, for: .names(bucket.name), now: environment.now)
+        try await ensure(.descriptor, at: RecordKey.descriptor)
+        guard try await finishDeletion() else { return }
+        try await BucketLife(BucketHandle(bucket.name, environment, bucket.cache)).create()
+    }
+
+    private func ensure(_ kind: NameRecord.Kind, at key: NeedleKey) async throws {
+        try await records.update(key, seen: records.read(key)) { $0 ?? environment.newRecord(kind) }
+    }
+
+    /// Deletes the bucket with its unfinished uploads, unless it has an object.
+    package func delete() async throws {
+        if try await records.read(RecordKey.descriptor) == nil {
+            try await ensure(.descriptor, at: RecordKey.descriptor)
+        }
+        if try await firstObject() == nil {
+            try await ensure(.seal, at: RecordKey.seal)
+            if try await finishDeletion() { return }
+        }
+        throw notEmpty
+    }
+
+    /// Throws what a deletion would, and changes nothing.
+    package func requireEmpty() async throws {
+        if try await firstObject() != nil { throw notEmpty }
+    }
+
+    private var notEmpty: BucketError {
+        BucketError(.bucketNotEmpty, "bucket \(bucket.name) has objects: delete them first")
+    }
+
+    /// Deletes a sealed bucket if it is empty, and otherwise unseals it; returns whether it is gone.
+    ///
+    /// No object changes under the seal, so every gateway that meets it comes to the same result.
+    func finishDeletion() async throws -> Bool {
+        while let seal = try await records.read(RecordKey.seal) {
+            guard try await records.swap(RecordKey.seal, from: seal, to: seal) else { continue }
+            if let (key, object) = try await firstObject() {
+                guard try await records.swap(key, from: object, to: object) else {
+                    throw BucketError(
+                        .unavailable, "bucket \(bucket.name) is being changed and deleted")
+                }
+                try await records.swap(RecordKey.seal, from: seal, to: nil)
+            } else if try await records.swap(RecordKey.seal, from: seal, to: seal) {
+                do {
+                    _ = try await environment.askPatiently(
+                        LeaderRequest(.delete, bucket.name, volume: bucket.id))
+                } catch {
+                    guard error.kind == .noBucket else { throw error }
+                }
+                bucket.cache.forget(.names(bucket.name))
+                return true
+            }
+        }
+        return false
+    }
+
+    private func firstObject() async throws -> Records.Page.Element? {
+        var found: Records.Page.Element?
+        try await records.scanAllMembers(RecordKey.objects) { page in
+            found = page.first
+            return found == nil
+        }
+        return found
+    }
+}

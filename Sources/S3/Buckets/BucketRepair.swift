@@ -1,0 +1,199 @@
+package import BucketMessages
+import Model
+
+/// Finds and repairs what a bucket has lost, and brings deleted objects back.
+package struct BucketRepair: Sendable {
+    /// What has become of a name, or in a dry run would.
+    package enum Outcome: String, Sendable {
+        /// The object's bytes were stored anew.
+        case restored
+        /// The object lacks data, or its record cannot be read.
+        case lost
+        /// The name was lost, and has been deleted.
+        case removed
+    }
+
+    /// Receives an outcome; a record that cannot be read has no name.
+    package typealias Report = @Sendable (_ name: [UInt8]?, Outcome) -> Void
+
+    /// The number of objects that are stored at a time.
+    private static let window = 16
+    private static let keysPerRequest = 1 << 14
+
+    private let bucket: BucketHandle
+    private let isDryRun: Bool
+    private let saved: SavedChunks?
+    private let report: Report
+
+    /// Creates a repair; `saved` supplies the chunks that the cluster no longer has.
+    package init(
+        _ bucket: BucketHandle, isDryRun: Bool, saved: SavedChunks? = nil, report: @escaping Report
+    ) {
+        self.bucket = bucket
+        self.saved = saved
+        self.isDryRun = isDryRun
+        self.report = report
+    }
+
+    /// Restores the objects with a prefix that were deleted since a Unix second, unless their name is in use again.
+    ///
+    /// With `isExact`, the prefix is the whole name.
+    package func undelete(prefix: [UInt8], isExact: Bool = false, since: UInt64) async throws {
+        try await bucket.records.scanAllMembers(
+            RecordKey.objects, by: { .scanDeleted($0, prefix: prefix, since: since) }
+        ) { page in
+            let chosen = page.filter { !isExact || $0.record.name == prefix }
+            // A member that was away may have only an earlier version.
+            let latest = Dictionary(chosen.map { ($0.key, $0.record) }) {
+                $0.modified > $1.modified ? $0 : $1
+            }
+            try await restore(latest.sorted { $0.key < $1.key }.map { ($0.value, nil) })
+            return true
+        }
+    }
+
+    /// Restores the objects whose chunks are deleted, reports those that are lost, and returns the number of all.
+    ///
+    /// While a record cannot be read, neither can the others be counted or checked.
+    package func check(removesLost: Bool) async throws -> Int? {
+        var isReadable = true
+        try await bucket.records.scanLost { key in
+            if removesLost, !isDryRun {
+                try await bucket.call(.discard(key))
+                if key == RecordKey.descriptor { try await BucketLife(bucket).create() }
+            } else {
+                isReadable = false
+            }
+            report(nil, removesLost ? .removed : .lost)
+        }
+        guard isReadable else { return nil }
+        var count = 0
+        var claims = KeyClaims()
+        try await bucket.records.scan(RecordKey.objects) { page in
+            count += page.count
+            for entry in page { claims.add(entry.record) }
+            try await check(page.map(\.record), removesLost: removesLost)
+            return true
+        }
+        guard claims.hasContestedKeys else { return count }
+        try await bucket.records.scan(RecordKey.objects) { page in
+            try await read(page.map(\.record).filter(claims.isContested), removesLost: removesLost)
+            return true
+        }
+        return count
+    }
+
+    /// Checks objects by reading them, except those whose missing files the index has already shown.
+    private func read(_ records: [NameRecord], removesLost: Bool) async throws {
+        guard !records.isEmpty else { return }
+        let reported = Set(try await lackingData(records).map(\.name))
+        for record in records where !reported.contains(record.name) {
+            if try await canRead(record, from: nil) { continue }
+            try await restore([(record, record)], removesLost: removesLost)
+        }
+    }
+
+    /// Like ``check(removesLost:)``, for some of the bucket's present records.
+    package func check(_ records: [NameRecord], removesLost: Bool = false) async throws {
+        guard !records.isEmpty else { return }
+        try await restore(lackingData(records).map { ($0, $0) }, removesLost: removesLost)
+    }
+
+    /// Removes the records of the uploads that began before a Unix millisecond, and counts the open ones.
+    ///
+    /// An upload from a backup or another site may lack chunks, or share them with an object. So it
+    /// must be neither completed nor aborted, and only a sweep can tell which of its chunks are unused.
+    @discardableResult
+    package func dropUploads(begunBefore time: UInt64) async throws -> Int {
+        var open = Set<NeedleKey>()
+        try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
+            for (key, record) in page where (record.upload?.time ?? .max) < time {
+                if record.kind == .openUpload { open.insert(key) }
+                if !isDryRun { try await bucket.records.swap(key, from: record, to: nil) }
+            }
+            return true
+        }
+        return open.count
+    }
+
+    /// Returns the volumes, which include those of every record that was read before.
+    private func dataVolumes() async throws -> Set<VolumeID> {
+        Set(
+            try await bucket.environment.askPatiently(
+                LeaderRequest(.describe, bucket.name, volume: bucket.id)
+            ).dataVolumes)
+    }
+
+    private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
+        var wanted: [VolumeID: [NeedleKey]] = [:]
+        for extent in records.lazy.flatMap(\.extents) {
+            wanted[extent.first.volume, default: []] += extent.keys
+        }
+        var missing: [VolumeID: Set<NeedleKey>] = [:]
+        for volume in try await dataVolumes().intersection(wanted.keys).sorted() {
+            for batch in (wanted[volume] ?? []).sorted().batches(of: Self.keysPerRequest) {
+                missing[volume, default: []].formUnion(
+                    try await bucket.call(.findMissing(Array(batch)), data: volume).keys)
+            }
+        }
+        return records.filter {
+            $0.extents.contains { missing[$0.first.volume]?.isDisjoint(with: $0.keys) != true }
+        }
+    }
+
+    /// Stores each object anew, unless its name no longer has the `current` record.
+    package func restore(
+        _ records: [(record: NameRecord, current: NameRecord?)], removesLost: Bool = false
+    ) async throws {
+        guard !records.isEmpty else { return }
+        let volumes = try await dataVolumes()
+        for batch in records.batches(of: Self.window) {
+            try await withThrowingTaskGroup { group in
+                for (record, current) in batch {
+                    group.addTask {
+                        let outcome = try await restore(
+                            record, replacing: current, volumes, removesLost: removesLost)
+                        if let outcome { report(record.name, outcome) }
+                    }
+                }
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    /// Returns `nil` if a client has changed the name meanwhile.
+    private func restore(
+        _ record: NameRecord, replacing current: NameRecord?, _ volumes: Set<VolumeID>,
+        removesLost: Bool
+    ) async throws -> Outcome? {
+        let key = RecordKey.object(record.name)
+        let isInCluster =
+            record.extents.allSatisfy { volumes.contains($0.first.volume) }
+            ? try await canRead(record, from: nil) : false
+        let source = isInCluster ? nil : saved
+        let hasData = source == nil ? isInCluster : try await canRead(record, from: source)
+        guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
+        guard hasData || removesLost else { return .lost }
+        if isDryRun { return hasData ? .restored : .removed }
+        guard hasData else {
+            guard try await bucket.records.swap(key, from: current, to: nil) else { return nil }
+            bucket.free(record.extents.filter { volumes.contains($0.first.volume) })
+            return .removed
+        }
+        return try await ChunkWriter.rewrite(
+            record, from: source, replacing: current, in: bucket.renewed())
+            ? .restored : nil
+    }
+
+    /// Reads an object through; a server that is down is an error, and no proof of a loss.
+    private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
+        do {
+            let reader = try await ObjectReader(
+                0..<record.size, of: record, in: bucket, from: saved)
+            while try await reader.next() != nil {}
+            return true
+        } catch let error as BucketError where error.kind == .failed {
+            return false
+        }
+    }
+}

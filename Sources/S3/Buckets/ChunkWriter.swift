@@ -1,0 +1,177 @@
+package import BucketMessages
+package import Bytes
+import Digests
+import Model
+
+/// The bytes of a new object or part.
+package protocol ObjectSource: AnyObject {
+    /// The number of bytes, or their limit if the client has not announced it.
+    var length: UInt64 { get }
+    /// Returns the next `count` bytes, and fewer only at the end.
+    func read(_ count: Int) async throws -> ByteBuffer
+    /// Throws unless the bytes were the intended ones, and returns their checksums as headers.
+    func verify(md5: [UInt8]) async throws -> [ObjectHeader]
+}
+
+/// Stores an object's bytes as chunks, and goes on in another volume if one fails.
+struct ChunkWriter {
+    /// The most chunks in an extent, by which an upload can exceed the size limit of a volume.
+    private static let extentChunks: UInt64 = 64
+    /// The size up to which files take their ids from one assign for `sharedIDs` of them.
+    private static let smallFile: UInt64 = 128 << 10
+    private static let sharedIDs: UInt64 = 1024
+
+    private let bucket: BucketHandle
+    private var extents: [Extent] = []
+    /// The number of ids that are left after the last extent.
+    private var spareIDs: UInt64 = 0
+
+    private init(_ bucket: BucketHandle) { self.bucket = bucket }
+
+    private var chunkSize: UInt64 { 1 << UInt64(bucket.cache.settings.chunkBits) }
+
+    /// Stores the bytes, and has `install` make their record known.
+    ///
+    /// After a failure the chunks are deleted, unless the record may have been installed.
+    static func store(
+        _ source: any ObjectSource, as kind: NameRecord.Kind, in bucket: BucketHandle,
+        install: (NameRecord) async throws -> NameRecord
+    ) async throws -> NameRecord {
+        var writer = ChunkWriter(bucket)
+        do {
+            return try await install(writer.write(source, as: kind))
+        } catch {
+            if (error as? BucketError)?.kind != .unknown { bucket.free(writer.extents) }
+            throw error
+        }
+    }
+
+    /// Stores an object's bytes anew, even from deleted chunks, and has its record replace `current`.
+    ///
+    /// New ids are out of reach of the deletes that may still be under way for the old ones.
+    static func rewrite(
+        _ old: NameRecord, from saved: SavedChunks?, replacing current: NameRecord?,
+        in bucket: BucketHandle
+    ) async throws -> Bool {
+        var new = old
+        new.tag = bucket.environment.random()
+        new.extents = []
+        var unused: [Extent] = []
+        defer { bucket.free(unused) }
+        var start: UInt64 = 0
+        for (part, extents) in Dictionary(grouping: old.extents, by: \.part).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
+            start = range.upperBound
+            for var extent in try await store(
+                ObjectReader(range, of: old, in: bucket, from: saved), as: .part, in: bucket,
+                install: { $0 }
+            ).extents {
+                extent.part = part
+                unused.append(extent)
+            }
+        }
+        new.extents = exchange(&unused, with: [])
+        if current != nil, let tag = new.repairTag { new.tag = tag }
+        let isInstalled = try await bucket.records.swap(
+            RecordKey.object(old.name), from: current, to: new)
+        unused = isInstalled ? current?.extents ?? [] : new.extents
+        return isInstalled
+    }
+
+    private mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
+        -> NameRecord
+    {
+        let digest = RunningDigest(.md5)
+        var left = source.length
+        var last = ByteBuffer()
+        while left > 0 {
+            let chunk = try await source.read(Int(min(left, chunkSize)))
+            digest.update(chunk.readableBytesSpan)
+            guard left > chunkSize, chunk.readableBytes == chunkSize else {
+                last = chunk
+                break
+            }
+            try await append(chunk, of: left)
+            left -= chunkSize
+        }
+        let md5 = digest.finish()
+        let checksums = try await source.verify(md5: md5)
+        let rest = UInt64(last.readableBytes)
+        if rest > 0 { try await append(last, of: rest) }
+        var record = bucket.environment.newRecord(kind)
+        record.etag = ETag(md5: md5)
+        record.headers = checksums
+        record.extents = extents.filter { $0.size > 0 }
+        precondition(
+            record.size == source.length - left + rest, "the extents hold the whole object")
+        return record
+    }
+
+    /// Stores the first chunk of the `left` bytes.
+    private mutating func append(_ chunk: ByteBuffer, of left: UInt64) async throws {
+        var retries = Retries(bucket.environment, within: .seconds(35))
+        while true {
+            try bucket.requireTime()
+            if spareIDs == 0 { try await beginExtent(for: left) }
+            let extent = extents[extents.count - 1]
+            var id = extent.first
+            id.key = extent.keys.upperBound
+            do {
+                try await bucket.call(.writeFile(id.key, cookie: id.cookie, chunk), data: id.volume)
+                extents[extents.count - 1].size += UInt32(chunk.readableBytes)
+                spareIDs -= 1
+                return
+            } catch {
+                guard error.kind != .standby else { throw error }
+                // The failed write may have reached a disk.
+                var failed = Extent(first: id, chunkBits: 0)
+                failed.size = 1
+                bucket.free([failed])
+                bucket.cache.dropIDs(for: bucket.id)
+                spareIDs = 0
+                try await retries.pause(after: error)
+            }
+        }
+    }
+
+    private mutating func beginExtent(for size: UInt64) async throws {
+        let cache = bucket.cache
+        let environment = bucket.environment
+        let isSmall = size <= min(Self.smallFile, chunkSize)
+        spareIDs = min(Self.extentChunks, (size + chunkSize - 1) / chunkSize)
+        if isSmall, let id = try await cache.takeID(for: bucket.id, environment) {
+            return extents.append(Extent(first: id, chunkBits: cache.settings.chunkBits))
+        }
+        var request = LeaderRequest(.assign, bucket.name, volume: bucket.id)
+        request.count = isSmall ? Self.sharedIDs : spareIDs
+        // Most shared ids may stay unused, and must not make the leader take the volume for full.
+        request.bytes = isSmall ? 1 : min(size, chunkSize)
+        let reply = try await environment.askPatiently(request)
+        cache.note(reply, for: .data(reply.volume), now: environment.now)
+        var id = FileID(volume: reply.volume, key: reply.key, cookie: reply.cookie)
+        extents.append(Extent(first: id, chunkBits: cache.settings.chunkBits))
+        guard isSmall else { return }
+        id.key += 1
+        cache.keepIDs(from: id, count: request.count - 1, for: bucket.id, now: environment.now)
+    }
+}
+
+extension BucketHandle {
+    /// Deletes, in the background, chunks to which no record refers or can come to refer.
+    func free(_ extents: [Extent], except kept: [Extent] = []) {
+        guard !extents.isEmpty else { return }
+        let kept = Set(kept.map(\.first))
+        cache.cleanUp(in: environment) {
+            var unreachable = Set<VolumeID>()
+            for extent in extents where extent.size > 0 && !kept.contains(extent.first) {
+                let id = extent.first
+                guard !unreachable.contains(id.volume) else { continue }
+                let reply = try? await self.call(
+                    .deleteFiles(Array(extent.keys), cookie: id.cookie), data: id.volume)
+                if reply == nil { unreachable.insert(id.volume) }
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+import BucketMessages
+import Model
+
+/// Deletes the objects, or aborts the uploads, that have outlived one lifecycle rule.
+///
+/// The gateway's clock only picks the candidates. Their age is proved by the trusted clock of a
+/// server, so a gateway with a wrong date can delay an expiry, but not hasten it.
+package struct Expiry: Sendable {
+    /// The number of deletes that share a sync.
+    private static let window = 32
+
+    private var query = ListQuery()
+    private let seconds: UInt32
+
+    package init(prefix: [UInt8], seconds: UInt32, isForUploads: Bool) {
+        query.prefix = prefix
+        query.listsUploads = isForUploads
+        self.seconds = seconds
+    }
+
+    /// Removes what was due at the Unix second `time`, while the bucket has this `version` of its rules.
+    package func apply(to bucket: BucketHandle, at time: UInt64, version: UInt64) async throws -> (
+        removed: Int, postponed: Int
+    ) {
+        var counts = (removed: 0, postponed: 0)
+        var query = query
+        while true {
+            let page = try await bucket.list(query)
+            let due = page.names.filter {
+                ($0.summary?.modified ?? .max) / 1000 + UInt64(seconds) <= time
+            }
+            for batch in due.batches(of: Self.window) {
+                guard try await BucketConfiguration(of: bucket).version == version else {
+                    return counts
+                }
+                let removed = try await withThrowingTaskGroup { group in
+                    for entry in batch { group.addTask { try await remove(entry, from: bucket) } }
+                    return try await group.reduce(0) { $0 + ($1 ? 1 : 0) }
+                }
+                counts.removed += removed
+                counts.postponed += batch.count - removed
+            }
+            guard page.isTruncated, let last = page.names.last else { return counts }
+            query.after = last.name
+            query.afterUpload = last.summary?.upload
+        }
+    }
+
+    private func remove(_ entry: ListedName, from bucket: BucketHandle) async throws -> Bool {
+        let object = BucketObject(entry.name, in: bucket)
+        let upload = entry.summary?.upload
+        let key = upload.map(RecordKey.upload) ?? object.key
+        guard let old = try await bucket.call(.readOlder(key, seconds: seconds)).records.first,
+            old.name == entry.name
+        else { return false }
+        guard let upload else {
+            // A version that was stored meanwhile has a lifetime of its own.
+            return try await object.replace(
+                old, if: { _ in }, by: { $0?.tag == old.tag ? nil : $0 }) == nil
+        }
+        do {
+            try await MultipartUpload(upload, of: object).abort()
+            return true
+        } catch let error as BucketError where error.kind == .noUpload {
+            return false
+        }
+    }
+}

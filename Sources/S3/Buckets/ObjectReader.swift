@@ -1,0 +1,96 @@
+package import BucketMessages
+package import Bytes
+package import Model
+
+/// Returns a chunk from a backup, or `nil` if that has no intact copy.
+package typealias SavedChunks = @Sendable (FileID) async -> ByteBuffer?
+
+/// Reads a range of one version of an object, chunk by chunk.
+package final class ObjectReader: ObjectSource {
+    package let record: NameRecord
+    package let range: Range<UInt64>
+    private let bucket: BucketHandle
+    private let pieceLimit: UInt64
+    private let saved: SavedChunks?
+    private var extents: ArraySlice<Extent>
+    /// Where the next read begins, from the start of the first of ``extents``.
+    private var offset: UInt64
+    private var unfetched: UInt64
+    private var fetched = ByteBuffer()
+
+    /// Fetches the first chunk, so that most failures come before the response has begun.
+    ///
+    /// With `saved`, the chunks come from there instead of the cluster.
+    package init(
+        _ range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle,
+        pieceLimit: UInt64 = .max,
+        from saved: SavedChunks? = nil
+    ) async throws {
+        precondition(range.upperBound <= record.size, "the range lies within the object")
+        self.record = record
+        self.range = range
+        self.bucket = bucket
+        self.pieceLimit = pieceLimit
+        self.saved = saved
+        extents = record.extents[...]
+        offset = range.lowerBound
+        unfetched = UInt64(range.count)
+        fetched = try await next() ?? ByteBuffer()
+    }
+
+    package var length: UInt64 { UInt64(range.count) }
+
+    /// Whether the rest of the range is in memory.
+    package var isFetched: Bool { unfetched == 0 }
+
+    /// Returns the next bytes, or `nil` at the end.
+    package func next() async throws -> ByteBuffer? {
+        if fetched.readableBytes > 0 { return exchange(&fetched, with: ByteBuffer()) }
+        while let first = extents.first, offset >= first.size {
+            offset -= UInt64(extents.removeFirst().size)
+        }
+        guard unfetched > 0, let extent = extents.first else { return nil }
+        let (chunk, start) = offset.quotientAndRemainder(dividingBy: extent.chunkSize)
+        let count = min(
+            unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset)
+        var id = extent.first
+        id.key += chunk
+        let bytes: ByteBuffer? =
+            if let saved {
+                await saved(id).flatMap {
+                    $0.getSlice(at: $0.readerIndex + Int(start), length: Int(count))
+                }
+            } else {
+                try await bucket.call(
+                    .readFile(
+                        id.key, cookie: id.cookie, offset: UInt32(start), count: UInt32(count)),
+                    data: id.volume
+                ).bytes
+            }
+        guard let bytes, bytes.readableBytes == count else {
+            throw BucketError(.failed, "volume \(id.volume) has sent a chunk of the wrong size")
+        }
+        offset += count
+        unfetched -= count
+        return bytes
+    }
+
+    package func read(_ count: Int) async throws -> ByteBuffer {
+        var bytes = ByteBuffer()
+        while bytes.readableBytes < count, let piece = try await next() {
+            if bytes.readableBytes == 0, piece.readableBytes == count { return piece }
+            fetched = piece
+            bytes.reserveCapacity(minimumWritableBytes: count - bytes.readableBytes)
+            let length = min(piece.readableBytes, count - bytes.readableBytes)
+            bytes.writeImmutableBuffer(fetched.readSlice(length: length) ?? ByteBuffer())
+        }
+        return bytes
+    }
+
+    package func verify(md5: [UInt8]) throws -> [ObjectHeader] {
+        guard length < record.size || record.etag.parts > 0 || record.etag.md5 == md5 else {
+            throw BucketError(.failed, "the source of the copy does not match its ETag")
+        }
+        return []
+    }
+}

@@ -1,0 +1,125 @@
+import BucketMessages
+import Model
+
+/// Reads and changes the records in a bucket's names volume.
+struct Records {
+    typealias Page = [(key: NeedleKey, record: NameRecord)]
+
+    let bucket: BucketHandle
+
+    /// Reads one member's record, whose change may not have been acknowledged yet.
+    func read(_ key: NeedleKey) async throws -> NameRecord? {
+        try await bucket.call(.read(key)).records.first
+    }
+
+    /// Replaces exactly `old`, or returns `false` without any effect.
+    @discardableResult
+    func swap(_ key: NeedleKey, from old: NameRecord?, to new: NameRecord?) async throws -> Bool {
+        guard (new?.allExtents.count ?? 0) <= NameRecord.extentLimit else {
+            throw BucketError(.tooLarge, "the data is in too many pieces: begin a new upload")
+        }
+        do {
+            try await bucket.call(.change(key, expected: old?.tag, new: new))
+            return true
+        } catch {
+            if error.kind == .sealed, try await BucketLife(bucket).finishDeletion() {
+                throw bucket.absence
+            }
+            guard error.kind == .conflict || error.kind == .sealed else { throw error }
+            return false
+        }
+    }
+
+    /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns both.
+    ///
+    /// What was read may still be undone. So even if `decide` throws, or changes nothing, all members
+    /// confirm the record before the client hears of it.
+    @discardableResult
+    func update(_ key: NeedleKey, seen: NameRecord?, _ decide: (NameRecord?) throws -> NameRecord?)
+        async throws -> (old: NameRecord?, new: NameRecord?)
+    {
+        var retries = Retries(bucket.environment)
+        var old = seen
+        while true {
+            let verdict = Result { try decide(old) }
+            let new = if case .success(let new) = verdict { new } else { old }
+            if try await swap(key, from: old, to: new) { return (old, try verdict.get()) }
+            try await retries.pause(
+                after: BucketError(.unavailable, "too many requests change this name"))
+            old = try await read(key)
+        }
+    }
+
+    /// Visits one member's records in key order, until `visit` returns `false`.
+    func scan(_ keys: ClosedRange<NeedleKey>, _ visit: (Page) async throws -> Bool) async throws {
+        var next = Optional(keys.lowerBound)
+        while let first = next {
+            let reply = try await bucket.call(.scan(first...keys.upperBound))
+            next = try await visit(reply.page) ? reply.next : nil
+        }
+    }
+
+    /// Like ``scan(_:_:)``, but a page has every version that any member has, and that may so prevail.
+    func scanAllMembers(
+        _ keys: ClosedRange<NeedleKey>,
+        by scan: (ClosedRange<NeedleKey>) -> HostRequest.Operation = { .scan($0) },
+        _ visit: (Page) async throws -> Bool
+    )
+        async throws
+    {
+        var next = Optional(keys.lowerBound)
+        while let first = next {
+            let replies = try await askAllMembers(scan(first...keys.upperBound))
+            next = replies.compactMap(\.next).min()
+            var page = replies[0].page
+            let tags = replies[0].records.map(\.tag)
+            for reply in replies.dropFirst() where reply.records.map(\.tag) != tags {
+                let known = Set(page.map(\.record.tag))
+                page += reply.page.filter { !known.contains($0.record.tag) }
+                page.sort { $0.key < $1.key }
+            }
+            if let next { page.removeAll { $0.key >= next } }
+            guard try await visit(page) else { return }
+        }
+    }
+
+    /// Visits the keys of the records that no member can read.
+    func scanLost(_ visit: (NeedleKey) async throws -> Void) async throws {
+        var next = NeedleKey?(0)
+        while let first = next {
+            let replies = try await askAllMembers(.scanDamaged(first...NeedleKey.max))
+            next = replies.compactMap(\.next).min()
+            for key in replies[0].keys where replies.allSatisfy({ $0.keys.contains(key) }) {
+                try await visit(key)
+            }
+        }
+    }
+
+    private func askAllMembers(_ scan: HostRequest.Operation) async throws -> [HostReply] {
+        var retries = Retries(bucket.environment)
+        while true {
+            var replies = [try await bucket.call(scan)]
+            var failure = BucketError(
+                .unavailable, "volume \(bucket.id) takes no changes: see `weed status`")
+            do throws(BucketError) {
+                for peer in replies[0].peers {
+                    replies.append(try await bucket.send(scan, in: bucket.id, to: peer))
+                }
+                if replies.allSatisfy({ $0.epoch != nil && $0.epoch == replies[0].epoch }) {
+                    return replies
+                }
+            } catch {
+                failure = error
+            }
+            try await retries.pause(after: failure)
+        }
+    }
+}
+
+extension HostReply {
+    fileprivate var page: Records.Page { zip(keys, records).map { ($0, $1) } }
+}
+
+extension BucketHandle {
+    var records: Records { Records(bucket: self) }
+}

@@ -1,0 +1,122 @@
+import BucketMessages
+import Locks
+import Model
+
+/// Deletes the files and records that failed requests have left in a bucket.
+///
+/// A file may only seem unused, because its request is still running. So a sweep notes such files,
+/// waits until those requests must have ended, and looks again. Two sweeps at once are harmless.
+package struct Sweep: Sendable {
+    /// The number of unused files up to which no loss of names is suspected.
+    private static let harmlessCount = 100
+    private static let deleteBatch = 1024
+
+    package let bucket: BucketHandle
+    private let census: Census
+    /// The keys of the uploads that were closed or absent on all members, but had records.
+    private let ended: Set<NeedleKey>
+    private let notedAt: Duration
+
+    package var fileCount: Int { census.fileCount }
+    package var unusedCount: Int { census.unusedCount }
+    package var hasFindings: Bool { unusedCount > 0 || !ended.isEmpty }
+
+    /// Notes what seems unused, and changes nothing.
+    package init(_ bucket: BucketHandle) async throws {
+        self.bucket = bucket
+        // A look can pass an upload's key just before the upload begins, and then meet its parts.
+        let ended = try await Self.endedUploads(in: bucket).intersection(
+            Self.endedUploads(in: bucket))
+        self.ended = ended
+        census = try await Census(of: bucket) { ended.contains(RecordKey.upload(ofPart: $0)) }
+        notedAt = bucket.environment.now
+    }
+
+    private static func endedUploads(in bucket: BucketHandle) async throws -> Set<NeedleKey> {
+        var all = Set<NeedleKey>()
+        var open = Set<NeedleKey>()
+        try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
+            all.formUnion(page.map { RecordKey.upload(ofPart: $0.key) })
+            open.formUnion(page.filter { $0.record.kind == .openUpload }.map(\.key))
+            return true
+        }
+        return all.subtracting(open)
+    }
+
+    /// Waits, deletes what is still unused, and returns the number of those files.
+    ///
+    /// Unless `isForced`, this throws if over a hundredth of the files are unused, as after a loss of names.
+    package func finish(isForced: Bool) async throws -> Int {
+        var count = 0
+        if hasFindings {
+            let environment = bucket.environment
+            try await environment.sleep(
+                max(.zero, notedAt + bucket.cache.settings.sweepWait - environment.now))
+            _ = try await bucket.survey()
+            try await removeEndedUploads()
+            count = try await deleteFiles(isForced: isForced)
+        }
+        let finished = bucket.environment.newRecord(.finishedSweep)
+        // The time only schedules the next sweep, so neither a failed read nor a full disk fails this one.
+        let last: NameRecord?
+        do { last = try await bucket.records.read(RecordKey.sweep) } catch { return count }
+        if SweepRecord.finding(in: last) == .dataMissing { try await requireCheck() }
+        _ = try? await bucket.records.swap(RecordKey.sweep, from: last, to: finished)
+        return count
+    }
+
+    /// Throws unless a check passes, which also sees the losses that a census does not.
+    private func requireCheck() async throws {
+        let isWhole = Mutex(true)
+        let repair = BucketRepair(bucket, isDryRun: true) { _, _ in isWhole.withLock { $0 = false }
+        }
+        _ = try await repair.check(removesLost: false)
+        guard isWhole.withLock({ $0 }) else {
+            throw BucketError(
+                .failed, "objects still lack their data: see `weed bucket check \(bucket.name)`",
+                finding: .dataMissing)
+        }
+    }
+
+    /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.
+    package func finishAndReport(isForced: Bool) async throws -> Int {
+        let count = try await SweepRecord.watching(bucket) { try await finish(isForced: isForced) }
+        try? await SweepRecord.tell(nil, of: bucket)
+        return count
+    }
+
+    private func removeEndedUploads() async throws {
+        try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
+
+            for (key, record) in page where ended.contains(RecordKey.upload(ofPart: key)) {
+                try await bucket.records.swap(key, from: record, to: nil)
+            }
+            return true
+        }
+    }
+
+    private func deleteFiles(isForced: Bool) async throws -> Int {
+        let second = try await Census(of: bucket)
+        let doomed = second.unused.sorted { $0.key < $1.key }.map { volume, keys in
+            (volume: volume, keys: keys.filter(Set(census.unused[volume] ?? []).contains))
+        }
+        let count = doomed.reduce(0) { $0 + $1.keys.count }
+        // The lists end at a limit, beyond which only the counts tell how many files are unused.
+        let unlisted = second.unusedCount - second.unused.values.reduce(0) { $0 + $1.count }
+        guard isForced || count + unlisted <= max(Self.harmlessCount, second.fileCount / 100) else {
+            throw BucketError(
+                .failed,
+                "\(count + unlisted) of its \(second.fileCount) files have no name, as after an outage or a loss of "
+                    + "names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
+                finding: .sweepWaiting
+            )
+        }
+        _ = try await bucket.survey()
+        for (volume, keys) in doomed {
+            for batch in keys.batches(of: Self.deleteBatch) {
+                try await bucket.call(.deleteFiles(Array(batch), cookie: nil), data: volume)
+            }
+        }
+        return count
+    }
+}

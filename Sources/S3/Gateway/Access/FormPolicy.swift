@@ -1,0 +1,121 @@
+import Digests
+import Model
+import S3Client
+
+/// The signed conditions under which a form may upload a file, once the form has met them.
+struct FormPolicy {
+    /// The fields that need no condition.
+    private static let exempt: Set = ["awsaccesskeyid", "signature", "x-amz-signature", "policy"]
+
+    let identity: Identity
+    private(set) var lengths = 0...CallContext.contentLimit
+
+    /// Verifies a form at the Unix second `now`, and returns `nil` if it has no signature.
+    init?(_ form: Fields, for bucket: BucketName, _ keys: KeyRing, now: Int64) throws {
+        guard form.items.contains(where: { Self.exempt.contains($0.name) }) else { return nil }
+        identity = try Self.signer(of: form, keys)
+        guard
+            let policy = Base64.decode(form["policy"] ?? "").flatMap({
+                JSONTree(parsing: Self.unescapingDollars($0))
+            })?.fields,
+            let expiry = policy["expiration"]?.text.flatMap(Self.second),
+            let conditions = policy["conditions"]?.items
+        else {
+            throw Self.invalid(
+                "it must be JSON in Base64, with conditions and an expiration such as 2026-01-02T15:04:05Z"
+            )
+        }
+        guard now < expiry else {
+            throw S3Error.denied("Invalid according to Policy: Policy expired.")
+        }
+        var covered = Self.exempt
+        for condition in conditions {
+            for (name, wanted, isPrefix) in try requirements(of: condition) {
+                let value = name == "bucket" ? bucket.description : form[name] ?? ""
+                // A browser takes the last of several types.
+                let values =
+                    name == "content-type" ? [value] + value.listItems.map(String.init) : [value]
+                guard
+                    isPrefix
+                        ? values.allSatisfy({ $0.utf8.starts(with: wanted.utf8) })
+                        : value.isExactly(wanted)
+                else {
+                    throw S3Error.denied(
+                        "the field \(name.debugDescription) does not meet the form's policy")
+                }
+                covered.insert(name)
+            }
+        }
+        for name in form.items.map(\.name) + ["bucket"]
+        where !covered.contains(name) && !name.hasPrefix("x-ignore-") {
+            throw S3Error.denied(
+                "the form's policy has no condition for the field \(name.debugDescription)")
+        }
+    }
+
+    private static func signer(of form: Fields, _ keys: KeyRing) throws -> Identity {
+        guard let policy = form["policy"] else {
+            throw S3Error.invalidArgument("a signed form needs the field policy")
+        }
+        if let claim = try SignatureClaim(parameters: { form[$0.lowercased()] }) {
+            let (identity, key) = try claim.signer(in: keys)
+            if areEqual(Array(key.sign(bytes: Array(policy.utf8)).utf8), claim.signature) {
+                return identity
+            }
+        } else if let accessKey = form["awsaccesskeyid"], let signature = form["signature"] {
+            if let owner = try keys.owner(of: accessKey, ifSigned: policy, as: signature) {
+                return owner
+            }
+        } else {
+            throw S3Error.invalidArgument(
+                "a form with a policy needs the fields of a signature before its file")
+        }
+        throw S3Error(
+            403, S3Error.wrongSignatureCode,
+            "the form's signature is not that of its policy: check the secret key")
+    }
+
+    private mutating func requirements(of condition: JSONTree) throws -> [(
+        name: String, value: String, isPrefix: Bool
+    )] {
+        if case let exact = condition.fields.compactMapValues(\.text), !exact.isEmpty,
+            exact.count == condition.fields.count
+        {
+            return exact.map { ($0.lowercased(), $1, false) }
+        }
+        let words = condition.items.compactMap(\.text)
+        switch words.count == 3 ? words[0].lowercased() : "" {
+        case "content-length-range":
+            guard let least = UInt64(words[1]), let most = UInt64(words[2]), least <= most,
+                lengths.overlaps(least...most)
+            else { break }
+            lengths = lengths.clamped(to: least...most)
+            return []
+        case let kind where ["eq", "starts-with"].contains(kind) && words[1].hasPrefix("$"):
+            return [(words[1].dropFirst().lowercased(), words[2], kind != "eq")]
+        default: break
+        }
+        throw Self.invalid(
+            "each condition must be a field with its value, eq, starts-with, or a content-length-range up to 5 GiB"
+        )
+    }
+
+    /// Removes the one escape that policies have, and JSON lacks.
+    private static func unescapingDollars(_ bytes: [UInt8]) -> [UInt8] {
+        var isEscaped = false
+        return bytes.reduce(into: []) { text, byte in
+            if isEscaped, byte == UInt8(ascii: "$") { text.removeLast() }
+            isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
+            text.append(byte)
+        }
+    }
+
+    private static func second(_ time: String) -> Int64? {
+        guard time.hasSuffix("Z") else { return nil }
+        return SignatureClaim.second(time.prefix(19).filter { $0 != "-" && $0 != ":" } + "Z")
+    }
+
+    private static func invalid(_ reason: String) -> S3Error {
+        S3Error(400, "InvalidPolicyDocument", "the form's policy is invalid: \(reason)")
+    }
+}

@@ -1,0 +1,107 @@
+import Digests
+import HTTPServer
+import Model
+import S3Client
+
+/// A request's AWS Signature Version 4, from its `Authorization` header or its URL, once verified.
+struct Signature {
+
+    static let unsignedPayload = "UNSIGNED-PAYLOAD"
+    static let emptyDigest = HashFunction.sha256.digest([]).hex
+
+    let identity: Identity
+    /// Whether the signature is in the URL, so that its sender need not have the key.
+    let isPresigned: Bool
+    private let key: SigningKey
+    private let time: String
+    /// The last signature, to which that of the body's next chunk is chained.
+    private var previous: String
+
+    /// Verifies a request at the Unix second `now`, and returns `nil` if it has no signature.
+    init?(_ call: S3Call, _ keys: KeyRing, now: Int64) throws {
+        guard
+            let claim = try SignatureClaim(parameters: { call.query[$0] })
+                ?? SignatureClaim(headerOf: call)
+        else { return nil }
+        (identity, key) = try claim.signer(in: keys)
+        isPresigned = claim.isPresigned
+        time = claim.time
+        try claim.checkTime(now: now)
+        previous = key.sign(
+            request: try Self.canonical(call, claim, path: PercentEncoding.path(call.path)),
+            at: time)
+        if areEqual(Array(previous.utf8), claim.signature) { return }
+        // Some clients sign the path as they send it, and not in its canonical form.
+        previous = key.sign(
+            request: try Self.canonical(call, claim, path: call.http.path), at: time)
+        guard areEqual(Array(previous.utf8), claim.signature) else {
+            throw S3Error.wrongSignature(of: call)
+        }
+    }
+
+    private static func canonical(_ call: S3Call, _ claim: SignatureClaim, path: String) throws
+        -> [UInt8]
+    {
+        guard let payload = call["x-amz-content-sha256"] ?? claim.defaultPayload else {
+            throw S3Error.invalidRequest(
+                "a signed request with a body needs x-amz-content-sha256, such as \(unsignedPayload)"
+            )
+        }
+        var text: [UInt8] = []
+        text.reserveCapacity(512)
+        func line(_ bytes: some Collection<UInt8>, end: Unicode.Scalar = "\n") {
+            text += bytes
+            text.append(UInt8(ascii: end))
+        }
+        line(call.http.method.description.utf8)
+        line(path.utf8)
+        line(
+            SigningKey.canonical(query: call.query.items.filter { $0.name != "X-Amz-Signature" })
+                .utf8)
+        let sent = call.sentHeaders
+        var isSigned = [Bool](repeating: false, count: sent.items.count)
+        for name in claim.signedHeaders.split(separator: UInt8(ascii: ";"), maxSplits: Fields.limit)
+        {
+            line(name, end: ":")
+            if let index = sent.index(of: String(decoding: name, as: UTF8.self)) {
+                guard !exchange(&isSigned[index], with: true) else {
+                    throw claim.malformed("a header is signed twice")
+                }
+                let start = text.count
+                text += sent.items[index].value.utf8
+                if text[start...].contains(where: \.isBlank) {
+                    text[start...] = ArraySlice(
+                        text[start...].split(whereSeparator: \.isBlank).joined(separator: [0x20]))
+                }
+            }
+            text.append(UInt8(ascii: "\n"))
+        }
+        guard let host = sent.index(of: "host"), isSigned[host] else {
+            throw claim.malformed("the signed headers must include host")
+        }
+        for index in isSigned.indices where !isSigned[index] {
+            // The body's digest is a line of the canonical request anyway.
+            guard case let name = sent.items[index].name, name.hasPrefix("x-amz-"),
+                name != "x-amz-content-sha256"
+            else { continue }
+            throw S3Error.denied("the header \(name) is not signed")
+        }
+        text.append(UInt8(ascii: "\n"))
+        line(claim.signedHeaders)
+        text += payload.utf8
+        return text
+    }
+
+    /// Verifies the signature of a body's next chunk, or of its trailer.
+    mutating func verify(_ signature: String, ofDigest digest: [UInt8], isTrailer: Bool = false)
+        throws
+    {
+        let lines = [previous] + (isTrailer ? [] : [Self.emptyDigest]) + [digest.hex]
+        previous = key.sign(
+            lines.joined(separator: "\n"), at: time, variant: isTrailer ? "-TRAILER" : "-PAYLOAD")
+        guard areEqual(Array(previous.utf8), Array(signature.utf8)) else {
+            throw S3Error(
+                403, S3Error.wrongSignatureCode, "a chunk of the body does not match its signature")
+        }
+    }
+}

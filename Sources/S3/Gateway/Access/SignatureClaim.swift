@@ -1,0 +1,117 @@
+import HTTPServer
+import Model
+import S3Client
+
+/// The fields of a Signature Version 4 as a request states them.
+struct SignatureClaim {
+    /// How far a request's time may be from the gateway's, in seconds.
+    private static let skewLimit: Int64 = 900
+    private static let lifetimeLimit: Int64 = 7 * 86_400
+    private static let unsupported = S3Error.invalidRequest(
+        "sign the request with \(SigningKey.algorithm), also called s3v4")
+
+    private(set) var credential: [UInt8] = []
+    private(set) var signedHeaders: [UInt8] = []
+    private(set) var signature: [UInt8] = []
+    private(set) var time = ""
+    /// The seconds for which a URL is valid; `nil` for a header.
+    private var lifetime: String?
+    /// What the signature says of the body if no header does.
+    private(set) var defaultPayload: String?
+
+    var isPresigned: Bool { lifetime != nil }
+
+    /// Reads the parameters of a URL, or the fields of a form.
+    init?(parameters: (String) -> String?) throws {
+        guard let algorithm = parameters("X-Amz-Algorithm") else { return nil }
+        guard algorithm == SigningKey.algorithm else { throw Self.unsupported }
+        credential = Array((parameters("X-Amz-Credential") ?? "").utf8)
+        signedHeaders = Array((parameters("X-Amz-SignedHeaders") ?? "").utf8)
+        signature = Array((parameters("X-Amz-Signature") ?? "").utf8)
+        time = parameters("X-Amz-Date") ?? ""
+        lifetime = parameters("X-Amz-Expires") ?? ""
+        defaultPayload = Signature.unsignedPayload
+    }
+
+    init?(headerOf call: S3Call) throws {
+        guard let header = call["authorization"], !header.isEmpty else { return nil }
+        guard header.hasPrefix(SigningKey.algorithm) else { throw Self.unsupported }
+        let bytes = Array(header.utf8)
+        var start = 0
+        for end in 0...bytes.count
+        where end == bytes.count || bytes[end] == UInt8(ascii: ",") || bytes[end].isBlank {
+            func value(after name: StaticString) -> [UInt8]? {
+                let first = start + name.utf8CodeUnitCount
+                return first <= end && matches(bytes.span, start..<first, name)
+                    ? Array(bytes[first..<end]) : nil
+            }
+            if let value = value(after: "credential=") { credential = value }
+            if let value = value(after: "signedheaders=") { signedHeaders = value }
+            if let value = value(after: "signature=") { signature = value }
+            start = end + 1
+        }
+        guard let time = call["x-amz-date"] ?? call["date"].map(Self.time(ofDate:)) else {
+            throw S3Error.denied("a signed request needs x-amz-date")
+        }
+        self.time = time
+        defaultPayload = call.http.hasBody ? nil : Signature.emptyDigest
+    }
+
+    private static func time(ofDate text: String) -> String {
+        HTTPDate.parse(text).map { Signer.timestamp(Int($0)) } ?? text
+    }
+
+    /// Returns the Unix second of a time such as `20260102T150405Z`.
+    static func second(_ time: String) -> Int64? {
+        let bytes = time.utf8.span
+        guard bytes.count == 16, bytes[8] == UInt8(ascii: "T"), bytes[15] == UInt8(ascii: "Z")
+        else { return nil }
+        var number = 0
+        for index in 0..<15 where index != 8 {
+            guard (0x30...0x39).contains(bytes[index]) else { return nil }
+            number = number * 10 + Int(bytes[index] - 0x30)
+        }
+        let (day, clock) = number.quotientAndRemainder(dividingBy: 1_000_000)
+        guard (1...12).contains(day / 100 % 100) else { return nil }
+        let days = CivilDate(year: day / 10_000, month: day / 100 % 100, day: day % 100)
+            .daysSince1970
+        let seconds = clock / 10_000 * 3600 + clock / 100 % 100 * 60 + clock % 100
+        return Int64(days * 86_400 + seconds)
+    }
+
+    func checkTime(now: Int64) throws {
+        guard let second = Self.second(time) else {
+            throw S3Error.denied("the request needs an x-amz-date such as 20260102T150405Z")
+        }
+        guard let text = lifetime else {
+            guard abs(now - second) > Self.skewLimit else { return }
+            throw S3Error(
+                403, "RequestTimeTooSkewed",
+                "the client's clock is \(second - now) s off the gateway's")
+        }
+        guard let lifetime = Int64(text), (0...Self.lifetimeLimit).contains(lifetime) else {
+            throw malformed("X-Amz-Expires must be at most \(Self.lifetimeLimit) seconds")
+        }
+        guard (second - Self.skewLimit..<second + lifetime).contains(now) else {
+            throw now < second ? .denied("the URL is not valid yet") : S3Error.expired
+        }
+    }
+
+    /// Returns the owner and the signing key of the credential.
+    func signer(in keys: KeyRing) throws -> KeyRing.Signer {
+        guard let signer = try keys.signer(of: credential),
+            signer.key.scope.utf8.prefix(8).elementsEqual(time.utf8.prefix(8))
+        else {
+            throw malformed(
+                "the credential must be <key>/<day of the request>/<region>/s3/aws4_request")
+        }
+        return signer
+    }
+
+    func malformed(_ message: String) -> S3Error {
+        S3Error(
+            400,
+            lifetime == nil ? "AuthorizationHeaderMalformed" : "AuthorizationQueryParametersError",
+            message)
+    }
+}

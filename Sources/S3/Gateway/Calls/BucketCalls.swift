@@ -1,0 +1,144 @@
+import BucketMessages
+import Buckets
+import HTTPServer
+import Model
+import S3Client
+
+/// The calls for a bucket as a whole, other than its listings.
+struct BucketCalls {
+
+    private static let deleteLimit = 1000
+    /// The number of buckets or names that one call works on at a time.
+    private static let window = 64
+
+    let context: CallContext
+    let bucket: BucketHandle
+
+    static func listAll(_ context: CallContext) async throws -> S3Response {
+        let query = context.call.query
+        let all = try await BucketLife.all(context.cluster).filter {
+            context.identity.sees($0) && $0.description.hasPrefix(query["prefix"] ?? "")
+                && $0.description > query["continuation-token"] ?? ""
+        }
+        let names = all.prefix(try context.call.number("max-buckets", in: 1...10_000) ?? .max)
+        // A bucket whose servers are down is listed all the same, without its true time.
+        let times = await concurrently(names.map(context.bucket)) {
+            try await BucketLife($0).creationTime()
+        }
+        return .document("ListAllMyBucketsResult") { xml in
+            xml.addOwner()
+            xml.group("Buckets") { xml in
+                for (name, time) in zip(names, times) {
+                    xml.group("Bucket") {
+                        $0.add("Name", name)
+                        $0.add("CreationDate", time: (try? time.get()) ?? 0)
+                    }
+                }
+            }
+            xml.add("Prefix", query["prefix"])
+            if names.count < all.count { xml.add("ContinuationToken", names.last) }
+        }
+    }
+
+    /// Works on a few items at a time; after an outage the rest fail too, instead of each waiting for it.
+    private static func concurrently<Item: Sendable, Value: Sendable>(
+        _ items: [Item], _ work: @escaping @Sendable (Item) async throws -> Value
+    ) async -> [Result<Value, S3Error>] {
+        await withTaskGroup(of: (Int, Result<Value, S3Error>).self) { group in
+            let skipped = S3Error(503, "ServiceUnavailable", "the bucket is unavailable: try again")
+            var results = [Result<Value, S3Error>](repeating: .failure(skipped), count: items.count)
+            for (index, item) in items.enumerated() {
+                if index >= window, let (done, result) = await group.next() {
+                    results[done] = result
+                    if case .failure(let error) = result, error.status == 503 { break }
+                }
+                group.addTask {
+                    do {
+                        let value = try await work(item)
+                        return (index, .success(value))
+                    } catch {
+                        return (index, .failure(S3Error(error)))
+                    }
+                }
+            }
+            for await (done, result) in group { results[done] = result }
+            return results
+        }
+    }
+
+    func create() async throws -> S3Response {
+        if context.call.http.hasBody {
+            // The gateway answers for any region.
+            for setting in try await context.document("CreateBucketConfiguration").children
+            where setting.name != "LocationConstraint" {
+                throw S3Error.notImplemented("the setting \(setting.name)")
+            }
+        }
+        try await BucketLife(bucket).create()
+        return S3Response(headers: [ObjectHeader("Location", "/\(bucket.name)")])
+    }
+
+    func head() async throws -> S3Response {
+        _ = try await BucketLife(bucket).creationTime()
+        return S3Response(headers: [ObjectHeader("x-amz-bucket-region", "us-east-1")])
+    }
+
+    func delete() async throws -> S3Response {
+        defer { context.shared.settings.forget(bucket.name) }
+        try await BucketLife(bucket).delete()
+        return .noContent
+    }
+
+    /// Logs each object of a batch delete, which the request's own line does not name.
+    private func log(_ deletes: some Sequence<(XMLTree, Result<Void, S3Error>)>) {
+        let accessLog = context.exchange.batchLog(of: context.call.http, user: context.signer?.name)
+        for (object, result) in deletes {
+            let error: S3Error? = if case .failure(let error) = result { error } else { nil }
+            if let error {
+                context.shared.failures.note(error, of: context.call.http, by: context.signer)
+            }
+            let name = object.all("Key")[0].bytes.prefix(S3Call.nameLimit)
+            accessLog?(S3Call.loggedPath(bucket.name, Array(name)), error?.status ?? 204)
+        }
+    }
+
+    func deleteObjects() async throws -> S3Response {
+        _ = try await head()
+        let document = try await context.document("Delete")
+        let objects = document.all("Object")
+        guard (1...Self.deleteLimit).contains(objects.count),
+            objects.allSatisfy({ $0["Key"]?.isEmpty == false })
+        else {
+            throw S3Error.malformedXML(
+                "the document must have 1 to \(Self.deleteLimit) objects, each with a Key")
+        }
+        let results = await Self.concurrently(objects) {
+            [bucket, identity = context.identity] object in
+            let name = object.all("Key")[0].bytes
+            try S3Call.check(name: name)
+            try S3Call.check(version: object["VersionId"].flatMap { $0.isEmpty ? nil : $0 })
+            try identity.require(.write, bucket.name, name)
+            guard object["Size"] == nil, object["LastModifiedTime"] == nil else {
+                throw S3Error.notImplemented("conditions on size and time")
+            }
+            try await BucketObject(name, in: bucket).delete(
+                if: Conditions(match: object["ETag"]).require)
+        }
+        log(zip(objects, results))
+        // Clients repeat a failed request, but not the failed names of a successful one.
+        for case .failure(let error) in results where error.status == 503 { throw error }
+        let isQuiet = document["Quiet"] == "true"
+        return .document("DeleteResult") { xml in
+            for (object, result) in zip(objects, results) {
+                let error: S3Error? = if case .failure(let error) = result { error } else { nil }
+                guard error != nil || !isQuiet else { continue }
+                xml.group(error == nil ? "Deleted" : "Error") {
+                    $0.add("Key", object["Key"])
+                    $0.add("VersionId", object["VersionId"])
+                    $0.add("Code", error?.code)
+                    $0.add("Message", error?.message)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,162 @@
+import Images
+import BucketMessages
+import Buckets
+import Bytes
+import Digests
+import HTTPServer
+import Model
+import S3Client
+
+/// What the handler of a call works with; it is confined to the request's event loop.
+final class CallContext {
+    /// What all calls of a gateway use.
+    final class Shared: Sendable {
+        let cache: BucketCache
+        let images: ImageProcessor?
+        let settings = SettingsCache()
+        let memory: TransferMemory
+        let failures: FailureLog
+
+        init(
+            cache: BucketCache, images: ImageProcessor?, memory: TransferMemory,
+            failures: FailureLog
+        ) {
+            self.memory = memory
+            self.failures = failures
+            self.cache = cache
+            self.images = images
+        }
+    }
+
+    /// The size limit of one put, part or copy.
+    static let contentLimit: UInt64 = 5 << 30
+    private static let documentLimit: UInt64 = 4 << 20
+
+    let call: S3Call
+    private let keys: KeyRing
+    let shared: Shared
+    let memory: TransferMemory.Share
+    let cluster: ClusterLink.OnLoop
+    private let stream: BodyStream
+    /// Who has signed the request, in whichever way.
+    private(set) var signer: Identity?
+    private var signature: Signature?
+    private var form: (body: FormBody, lengths: ClosedRange<UInt64>)?
+
+    init(
+        _ call: S3Call, _ stream: BodyStream, _ keys: KeyRing, _ cluster: ClusterLink.OnLoop,
+        _ shared: Shared
+    ) {
+        self.call = call
+        self.stream = stream
+        self.keys = keys
+        self.cluster = cluster
+        self.shared = shared
+        memory = TransferMemory.Share(
+            of: shared.memory, for: Claimant(address: stream.exchange.remoteIP))
+    }
+
+    var exchange: Exchange { stream.exchange }
+    var identity: Identity { signer ?? anonymous }
+    /// What a request without a signature may do.
+    var anonymous: Identity { keys.anonymous(at: now) }
+    private var now: Int64 { Int64(cluster.wallClock / 1000) }
+
+    /// Verifies the signature in the request's head, if it has one.
+    func authenticate() throws {
+        let now = now
+        signature = try Signature(call, keys, now: now)
+        try accept(
+            signature?.identity ?? LegacyURL.signer(of: call, keys, now: now),
+            isPresigned: signature?.isPresigned ?? true, now: now)
+    }
+
+    /// Takes the owner of a verified signature for the caller, unless its key has expired.
+    private func accept(_ owner: Identity?, isPresigned: Bool, now: Int64) throws {
+        guard let owner else { return }
+        guard now < owner.expiresAt else {
+            throw S3Error.invalidKey("the access key has expired, as the gateway's key file says")
+        }
+        signer = owner
+        memory.claimant.group = isPresigned ? .presigned(owner.keyID) : .signed(owner.keyID)
+    }
+
+    /// Reads a form up to its file, and verifies its policy, if it has one.
+    func authenticateForm(for bucket: BucketName) async throws {
+        let body = try await FormBody(stream, type: call["content-type"] ?? "")
+        try call.adopt(body.fields)
+        let policy = try FormPolicy(body.fields, for: bucket, keys, now: now)
+        try accept(policy?.identity, isPresigned: true, now: now)
+        form = (body, policy?.lengths ?? 0...Self.contentLimit)
+    }
+
+    func bucket(_ name: BucketName) -> BucketHandle { BucketHandle(name, cluster, shared.cache) }
+
+    func settings(of name: BucketName) async throws -> SettingsCache.Entry {
+        try await shared.settings.entry(of: bucket(name), now: cluster.now)
+    }
+
+    /// The URL of the object, as the client reaches it.
+    var location: String {
+        let isSecure = exchange.isEncrypted || call.sentHeaders["x-forwarded-proto"] == "https"
+        let bucket = call.isVirtualHost ? "" : "/\(call.bucket?.description ?? "")"
+        return
+            "\(isSecure ? "https" : "http")://\(call.sentHeaders["host"] ?? "")\(bucket)/"
+            + PercentEncoding.path(call.name)
+    }
+
+    /// Takes the memory for passing on stored content of this length, which is about to be fetched.
+    func reserve(forContent length: UInt64) throws {
+        try memory.take(min(length, 1 << UInt64(shared.cache.settings.chunkBits)))
+    }
+
+    func content() throws -> CheckedBody {
+        try form.map { try CheckedBody($0.body, of: call, lengths: $0.lengths, in: memory) }
+            ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit, in: memory)
+    }
+
+    /// Reads a body that is an XML document with this root.
+    func document(_ root: String) async throws -> XMLTree {
+        try XMLTree(await body(limit: Self.documentLimit), root: root)
+    }
+
+    func body(limit: UInt64) async throws -> [UInt8] {
+        let body = try CheckedBody(stream, of: call, signature, limit: limit, in: memory)
+        let buffer = try await body.read(Int(body.length))
+        // The copy and the parsed document take about three times as much again.
+        try memory.take(3 * UInt64(buffer.readableBytes))
+        let bytes = Array(buffer.readableBytesView)
+        _ = try await body.verify(md5: HashFunction.md5.digest(bytes))
+        return bytes
+    }
+
+    /// Opens the source of a copy, or returns `nil` if the call is none.
+    func copySource(allowsRange: Bool = false) async throws -> CopySource? {
+        guard let source = try call.copySource() else { return nil }
+        let reader = try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
+            try sourceConditions.require(record)
+            var range = 0..<record.size
+            if let text = call["x-amz-copy-source-range"] {
+                guard allowsRange, let asked = RangeRequest(text), let first = asked.first,
+                    let last = asked.last
+                else {
+                    throw S3Error.invalidArgument(
+                        "x-amz-copy-source-range is for parts, and must be bytes=first-last")
+                }
+                guard last < record.size else {
+                    throw S3Error(400, "InvalidRange", "the source has \(record.size) bytes")
+                }
+                range = first..<last + 1
+            }
+            guard range.count <= Self.contentLimit else {
+                throw S3Error.invalidRequest("copy more than 5 GiB in parts")
+            }
+            // One chunk is read while another is filled.
+            for _ in 0..<2 { try reserve(forContent: UInt64(range.count)) }
+            return range
+        }
+        return CopySource(reader, until: exchange.inputEnd)
+    }
+
+    var sourceConditions: Conditions { Conditions(call, prefix: "x-amz-copy-source-") }
+}

@@ -1,0 +1,151 @@
+import BucketMessages
+import Buckets
+import Digests
+import HTTPServer
+import Model
+
+/// The listings of a bucket's objects, their versions, and its unfinished uploads.
+struct ListingCalls {
+    let call: S3Call
+    let bucket: BucketHandle
+
+    /// One page, with the elements that all listings share.
+    private struct Page {
+        let query: ListQuery
+        let names: [ListedName]
+        let isTruncated: Bool
+        let encodesNames: Bool
+
+        /// The entry after which the next page begins.
+        var last: ListedName? { isTruncated ? names.last : nil }
+
+        func response(
+            _ root: StaticString, entry: StaticString, encodesPrefix: Bool = true,
+            head: (inout XMLWriter) -> Void,
+            fields: (inout XMLWriter, ListedName.Summary) -> Void
+        ) -> S3Response {
+            .document(root) { xml in
+                xml.encodesNames = encodesNames
+                xml.reserve(256 * names.count)
+                head(&xml)
+                // AWS's clients do not decode the prefix in a listing of version 1.
+                xml.encodesNames =
+                    encodesNames
+                    && (encodesPrefix || query.prefix.contains { $0 < 0x20 && $0 != 0x0a })
+                xml.add("Prefix", name: query.prefix)
+                xml.encodesNames = encodesNames
+                if !query.delimiter.isEmpty { xml.add("Delimiter", name: query.delimiter) }
+                xml.add(query.listsUploads ? "MaxUploads" : "MaxKeys", query.limit)
+                if encodesNames { xml.add("EncodingType", "url") }
+                xml.add("IsTruncated", isTruncated)
+                for listed in names {
+                    guard let summary = listed.summary else { continue }
+                    xml.group(entry) {
+                        $0.add("Key", name: listed.name)
+                        fields(&$0, summary)
+                        $0.add(markup: "<StorageClass>STANDARD</StorageClass>")
+                    }
+                }
+                for listed in names where listed.summary == nil {
+                    xml.group("CommonPrefixes") { $0.add("Prefix", name: listed.name) }
+                }
+            }
+        }
+    }
+
+    private func page(after marker: [UInt8], ofUploads: Bool = false) async throws -> Page {
+        let encoding = call.query["encoding-type"] ?? ""
+        guard encoding.isEmpty || encoding == "url" else {
+            throw S3Error.invalidArgument("encoding-type must be url")
+        }
+        var query = ListQuery()
+        query.listsUploads = ofUploads
+        query.prefix = call.bytes("prefix")
+        query.delimiter = call.bytes("delimiter")
+        query.after = marker
+        query.afterUpload = call.query["upload-id-marker"].flatMap { UploadID($0) }
+        query.limit = min(
+            query.limit, try call.number(ofUploads ? "max-uploads" : "max-keys") ?? .max)
+        guard max(query.prefix.count, query.delimiter.count, marker.count) <= 2 * S3Call.nameLimit
+        else {
+            throw S3Error.invalidArgument(
+                "a prefix, delimiter or marker can have \(2 * S3Call.nameLimit) bytes")
+        }
+        let (names, isTruncated) = try await bucket.list(query)
+        return Page(
+            query: query, names: names, isTruncated: isTruncated, encodesNames: !encoding.isEmpty)
+    }
+
+    private static func describe(_ xml: inout XMLWriter, _ object: ListedName.Summary) {
+        xml.add("LastModified", time: object.modified)
+        xml.add(object.etag)
+        xml.add("Size", number: object.size)
+    }
+
+    func objects() async throws -> S3Response {
+        if call.query["list-type"] == "2" { return try await objectsByToken() }
+        let page = try await page(after: call.bytes("marker"))
+        return page.response("ListBucketResult", entry: "Contents", encodesPrefix: false) { xml in
+            xml.add("Name", bucket.name)
+            xml.add("Marker", name: page.query.after)
+            if let last = page.last { xml.add("NextMarker", name: last.name) }
+        } fields: { xml, object in
+            Self.describe(&xml, object)
+            xml.addOwner()
+        }
+    }
+
+    private func objectsByToken() async throws -> S3Response {
+        let token = call.query["continuation-token"]
+        guard let marker = Base64.decodeURL((token ?? "")[...]) else {
+            throw S3Error.invalidArgument("the continuation token is not one of this gateway")
+        }
+        let start = call.bytes("start-after")
+        let page = try await page(after: marker.isEmpty ? start : marker)
+        let showsOwner = call.query["fetch-owner"] == "true"
+        return page.response("ListBucketResult", entry: "Contents") { xml in
+            xml.add("Name", bucket.name)
+            xml.add("KeyCount", page.names.count)
+            xml.add("ContinuationToken", token)
+            xml.add("NextContinuationToken", page.last.map { Base64.encodeURL($0.name) })
+            if !start.isEmpty { xml.add("StartAfter", name: start) }
+        } fields: { xml, object in
+            Self.describe(&xml, object)
+            if showsOwner { xml.addOwner() }
+        }
+    }
+
+    func versions() async throws -> S3Response {
+        let page = try await page(after: call.bytes("key-marker"))
+        return page.response("ListVersionsResult", entry: "Version") { xml in
+            xml.add("Name", bucket.name)
+            xml.add("KeyMarker", name: page.query.after)
+            xml.add("VersionIdMarker", call.query["version-id-marker"] ?? "")
+            guard let last = page.last else { return }
+            xml.add("NextKeyMarker", name: last.name)
+            xml.add("NextVersionIdMarker", "null")
+        } fields: { xml, object in
+            xml.add("VersionId", "null")
+            xml.add("IsLatest", true)
+            Self.describe(&xml, object)
+            xml.addOwner()
+        }
+    }
+
+    func uploads() async throws -> S3Response {
+        let page = try await page(after: call.bytes("key-marker"), ofUploads: true)
+        return page.response("ListMultipartUploadsResult", entry: "Upload") { xml in
+            xml.add("Bucket", bucket.name)
+            xml.add("KeyMarker", name: page.query.after)
+            xml.add("UploadIdMarker", page.query.afterUpload?.description ?? "")
+            guard let last = page.last else { return }
+            xml.add("NextKeyMarker", name: last.name)
+            xml.add("NextUploadIdMarker", last.summary?.upload?.description ?? "")
+        } fields: { xml, upload in
+            xml.add("UploadId", upload.upload)
+            xml.add("Initiated", time: upload.modified)
+            xml.addOwner("Initiator")
+            xml.addOwner()
+        }
+    }
+}

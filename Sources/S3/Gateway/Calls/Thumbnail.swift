@@ -1,0 +1,59 @@
+import BucketMessages
+import Buckets
+import Bytes
+import Digests
+import Images
+import Model
+import Sockets
+
+/// What the image parameters of a get make of an object.
+enum Thumbnail {
+    /// The image, with a record that describes it in place of the object's.
+    case made(NameRecord, ByteBuffer)
+    /// The object is no image, needs no change, or cannot be changed.
+    case asStored(isTemporary: Bool)
+
+    init(
+        of record: NameRecord, in bucket: BucketHandle, _ resize: Resize, _ images: ImageProcessor,
+        for caller: ImageCaller, on loop: Loop
+    ) async throws {
+        @Sendable func read(_ range: Range<UInt64>) async throws -> ByteBuffer {
+            try await ObjectReader(range, of: record, in: bucket).next() ?? ByteBuffer()
+        }
+        guard let file = record.extents.first?.first,
+            let format = ImageFormat(
+                signature: Array(try await read(0..<min(record.size, 12)).readableBytesView))
+        else {
+            self = .asStored(isTemporary: false)
+            return
+        }
+        let source = ImageSource(
+            name: "\(bucket.name)/\(PercentEncoding.path(record.name))", length: record.size
+        ) { range, deliver in
+            loop.spawn {
+                do { deliver(.success(try await read(range))) } catch { deliver(.failure(error)) }
+            }
+        }
+        let version = ImageVersion(file: file, checksum: 0, writtenAt: record.tag, isChunked: false)
+        let outcome = await withCheckedContinuation { waiter in
+            images.submit(.resize(resize, format), source: source, version: version, for: caller) {
+                waiter.resume(returning: $0)
+            }
+        }
+        switch outcome {
+        case .changed(let image):
+            var description = record
+            description.etag = ETag(md5: HashFunction.md5.digest(image.bytes.readableBytesSpan))
+            description.extents = [Extent(first: file, chunkBits: 0)]
+            description.extents[0].size = UInt32(image.bytes.readableBytes)
+            description.headers.removeAll { $0.isChecksum || $0.name == "content-type" }
+            description.headers.append(ObjectHeader("content-type", format.mediaType))
+            self = .made(description, image.bytes)
+        case .unchanged: self = .asStored(isTemporary: false)
+        case .failed(let failure): self = .asStored(isTemporary: failure.isTransient)
+        case .unreadable(let error): throw error
+        case .busy where caller.hasLeft(): throw S3Error.clientHasLeft
+        case .busy: throw S3Error(503, "SlowDown", "too many images are waiting to be resized")
+        }
+    }
+}

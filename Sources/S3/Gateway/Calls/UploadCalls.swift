@@ -1,0 +1,134 @@
+import BucketMessages
+import Buckets
+import HTTPServer
+import Model
+import S3Client
+
+/// The calls for a multipart upload.
+struct UploadCalls {
+    let context: CallContext
+    let object: BucketObject
+
+    private var call: S3Call { context.call }
+
+    private func upload() throws -> MultipartUpload {
+        guard let id = call.query["uploadId"].flatMap({ UploadID($0) }) else {
+            throw MultipartUpload.absence
+        }
+        return MultipartUpload(id, of: object)
+    }
+
+    private func response(_ root: StaticString, _ body: (inout XMLWriter) -> Void) -> S3Response {
+        .document(root) {
+            $0.add("Bucket", object.bucket.name)
+            $0.add("Key", readable: object.name)
+            body(&$0)
+        }
+    }
+
+    func begin() async throws -> S3Response {
+        let checksum =
+            try UploadChecksum(
+                algorithm: call[UploadChecksum.algorithmHeader],
+                type: call[UploadChecksum.typeHeader])?.headers ?? []
+        let upload = try await MultipartUpload.begin(
+            object, headers: call.objectHeaders() + checksum)
+        var response = response("InitiateMultipartUploadResult") { $0.add("UploadId", upload.id) }
+        response.headers += checksum
+        return response
+    }
+
+    func putPart() async throws -> S3Response {
+        let upload = try upload()
+        guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
+            throw S3Error.invalidArgument("a part needs its partNumber")
+        }
+        let algorithm = try await UploadChecksum(stored: upload.headers())?.algorithm
+        if let source = try await context.copySource(allowsRange: true) {
+            return .copied(
+                try await upload.put(part: number, source.adding(algorithm)), "CopyPartResult")
+        }
+        let missing = try BodyChecksum.Algorithm(call) == algorithm ? nil : algorithm
+        return .stored(try await upload.put(part: number, context.content().adding(missing)))
+    }
+
+    func listParts() async throws -> S3Response {
+        let upload = try upload()
+        let marker = try call.number("part-number-marker") ?? 0
+        let limit = min(ListQuery.pageLimit, try call.number("max-parts") ?? .max)
+        let parts = try await upload.parts().filter { $0.number > marker }
+        let checksum = try await UploadChecksum(stored: upload.headers())
+        return response("ListPartsResult") { xml in
+            xml.add("ChecksumAlgorithm", checksum?.algorithm.rawValue.uppercased())
+            xml.add("ChecksumType", checksum?.type)
+            xml.add("UploadId", upload.id)
+            xml.addOwner("Initiator")
+            xml.addOwner()
+            xml.add("StorageClass", "STANDARD")
+            xml.add("PartNumberMarker", marker)
+            xml.add("NextPartNumberMarker", parts.prefix(limit).last?.number ?? marker)
+            xml.add("MaxParts", limit)
+            xml.add("IsTruncated", parts.count > limit)
+            for (number, record) in parts.prefix(limit) {
+                xml.group("Part") { xml in
+                    xml.add("PartNumber", number)
+                    xml.add("LastModified", time: record.modified)
+                    xml.add(record.etag)
+                    xml.add("Size", record.size)
+                    if let sum = record.checksum { xml.add(sum.algorithm.element, sum.value) }
+                }
+            }
+        }
+    }
+
+    func complete() async throws -> S3Response {
+        let upload = try upload()
+
+        let listed = try await context.document("CompleteMultipartUpload").all("Part")
+        let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
+        guard !listed.isEmpty, numbers.count == listed.count else {
+            throw S3Error.malformedXML("the document must have parts, each with a PartNumber")
+        }
+        guard zip(numbers, numbers.dropFirst()).allSatisfy(<) else {
+            throw S3Error(400, "InvalidPartOrder", "the numbers of the parts must ascend")
+        }
+        let wanted = Dictionary(uniqueKeysWithValues: zip(numbers, listed))
+        func isWanted(_ part: MultipartUpload.Part) -> Bool {
+            guard let entry = wanted[part.number],
+                part.record.etag.isNamed(by: (entry["ETag"] ?? "")[...])
+            else { return false }
+            let sum = part.record.checksum
+            return BodyChecksum.Algorithm.allCases.allSatisfy {
+                [nil, "", sum?.algorithm == $0 ? sum?.value : nil].contains(entry["\($0.element)"])
+            }
+        }
+        let record = try await upload.complete(
+            numbers, isWanted: isWanted, headers: headers, if: Conditions(call).require)
+        return response("CompleteMultipartUploadResult") {
+            $0.add("Location", context.location)
+            $0.add(record.etag)
+            record.checksum?.write(to: &$0)
+        }
+    }
+
+    /// Returns the headers of a completed object, unless its size or checksum is not the announced one.
+    private func headers(_ stored: [ObjectHeader], _ parts: [NameRecord]) throws -> [ObjectHeader] {
+        let size = parts.reduce(0) { $0 + $1.size }
+        guard [nil, "\(size)"].contains(call["x-amz-mp-object-size"]) else {
+            throw S3Error.invalidRequest(
+                "x-amz-mp-object-size differs from the \(size) bytes of the parts")
+        }
+        guard
+            let checksum = try UploadChecksum(stored: stored)
+                ?? UploadChecksum(
+                    algorithm: BodyChecksum.Algorithm(call)?.rawValue,
+                    type: call[UploadChecksum.typeHeader])
+        else { return stored }
+        return [try checksum.combine(parts, for: call)] + stored.filter { !$0.isChecksum }
+    }
+
+    func abort() async throws -> S3Response {
+        try await upload().abort()
+        return .noContent
+    }
+}

@@ -1,0 +1,129 @@
+package import BucketMessages
+import Digests
+import Locks
+import Model
+import S3Client
+
+/// The keys with which clients may use a gateway.
+package final class KeyRing: Sendable, CustomReflectable {
+    /// What is wrong with a key file; the text never quotes a secret.
+    package struct Invalid: Error, CustomStringConvertible {
+        package let description: String
+
+        init(_ description: String) { self.description = description }
+    }
+
+    typealias Signer = (identity: Identity, key: SigningKey)
+
+    private static let derivedLimit = 4096
+    private static let regionLimit = 128
+
+    private let keys: [String: KeyFile.Key]
+    private let disabledKeys: Set<String>
+    /// The signers of recent credentials, whose keys take four HMACs to derive.
+    private let derived = Mutex<[String: Signer]>([:])
+    private let anonymous: Identity
+    /// What the operator should know about the key file.
+    package let findings: [KeyFinding]
+    /// A digest of what each key allows, which the order and the layout of the file do not affect.
+    ///
+    /// Only the leader gets it, and never shows it. With 32 bits it tells rings apart, but it
+    /// confirms a guessed secret no better than any signature does.
+    package let digest: UInt32
+
+    /// Creates a ring with one key, which may do everything.
+    package init(accessKey: String, secret: String) {
+        let admin = Identity(name: "admin", grants: [Identity.Grant(right: .admin)])
+        keys = [accessKey: KeyFile.Key(secret: secret, identity: admin)]
+        disabledKeys = []
+        anonymous = .nobody
+        findings = []
+        digest = Self.digest(of: keys, anonymous: anonymous)
+    }
+
+    /// Reads a key file, whose keys may name variables of the `environment`.
+    package init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
+        let file = try KeyFile(json: json, environment: environment)
+        keys = file.keys
+        disabledKeys = file.disabledKeys
+        anonymous = file.anonymous
+        findings = file.findings
+        digest = Self.digest(of: keys, anonymous: anonymous)
+    }
+
+    /// Returns what a request without a signature may do at a Unix second.
+    func anonymous(at now: Int64) -> Identity { now < anonymous.expiresAt ? anonymous : .nobody }
+
+    private static func digest(of keys: [String: KeyFile.Key], anonymous: Identity) -> UInt32 {
+        func rights(of identity: Identity) -> [String] {
+            let actions = Set(identity.grants.map(\.description)).sorted()
+            return actions.isEmpty ? [] : ["\(identity.expiresAt)"] + actions
+        }
+        let rows = keys.map { [$0, $1.secret] + rights(of: $1.identity) } + [rights(of: anonymous)]
+        let lines = rows.map { $0.map { Array($0.utf8).hex }.joined(separator: " ") }
+        return HashFunction.sha256.digest(Array(lines.sorted().joined(separator: "\n").utf8))
+            .prefix(4).reduce(0) { $0 << 8 | UInt32($1) }
+    }
+
+    /// Keeps interpolation and `dump` from printing the keys.
+    package var customMirror: Mirror { Mirror(self, children: [:]) }
+
+    private func entry(_ accessKey: String) throws -> KeyFile.Key {
+        guard let entry = keys[accessKey] else {
+            let state = disabledKeys.contains(accessKey) ? "disabled or switched off" : "not"
+            throw S3Error.invalidKey("the access key is \(state) in the gateway's key file")
+        }
+        return entry
+    }
+
+    /// Returns the signer for a credential of Signature Version 4, or `nil` if that is malformed.
+    func signer(of credential: [UInt8]) throws -> Signer? {
+        let text = String(decoding: credential, as: UTF8.self)
+        if let known = derived.withLock({ $0[text] }) { return known }
+        let parts = text.split(separator: "/", maxSplits: 32, omittingEmptySubsequences: false)
+        let scope = parts.suffix(4).map(String.init)
+        guard parts.count >= 5, scope[2...] == ["s3", "aws4_request"], scope[0].utf8.count == 8,
+            scope[1].utf8.count <= Self.regionLimit
+        else { return nil }
+        let key = try entry(parts.dropLast(4).joined(separator: "/"))
+        let signer = (key.identity, SigningKey(secret: key.secret, day: scope[0], region: scope[1]))
+        derived.withLock { derived in
+            if derived.count >= Self.derivedLimit { derived = [:] }
+            derived[text] = signer
+        }
+        return signer
+    }
+
+    /// Returns the owner of a key if `signature` is its Signature Version 2 of `text`.
+    func owner(of accessKey: String, ifSigned text: String, as signature: String) throws
+        -> Identity?
+    {
+        let key = try entry(accessKey)
+        let code = HashFunction.sha1.code(for: Array(text.utf8), key: Array(key.secret.utf8))
+        return areEqual(Array(Base64.encode(code).utf8), Array(signature.utf8)) ? key.identity : nil
+    }
+
+    /// Returns a key file with one fresh key, which may do everything.
+    package static func sample() -> String {
+        func random(_ count: Int) -> String {
+            (0..<count).map { _ in UInt8.random(in: 0...255) }.hex
+        }
+        return """
+            {
+              "identities": [
+                {
+                  "name": "admin",
+                  "credentials": [
+                    {
+                      "accessKey": "\(random(10).uppercased())",
+                      "secretKey": "\(random(20))"
+                    }
+                  ],
+                  "actions": ["Admin", "Read", "Write", "List"]
+                }
+              ]
+            }
+
+            """
+    }
+}

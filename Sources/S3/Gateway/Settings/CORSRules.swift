@@ -1,0 +1,90 @@
+import BucketMessages
+import Bytes
+import HTTPServer
+import S3Client
+
+/// Says which web pages a browser lets use a bucket; it grants no access by itself.
+struct CORSRules: Sendable {
+    private struct Rule {
+        let origins, methods, headers, exposed: [String]
+        let maxAge: String?
+
+        init(_ element: XMLTree) throws {
+            try element.allow(
+                once: ["ID", "MaxAgeSeconds"],
+                repeated: ["AllowedOrigin", "AllowedMethod", "AllowedHeader", "ExposeHeader"])
+            origins = try element.texts("AllowedOrigin")
+            methods = try element.texts("AllowedMethod")
+            headers = try element.texts("AllowedHeader").map { $0.lowercased() }
+            exposed = try element.texts("ExposeHeader")
+            maxAge = try element.texts("MaxAgeSeconds").first
+            _ = try element.texts("ID")
+            guard !origins.isEmpty, !methods.isEmpty, UInt32(maxAge ?? "0") != nil else {
+                throw S3Error.malformedXML(
+                    "a rule needs an AllowedOrigin and an AllowedMethod, and MaxAgeSeconds must be a number"
+                )
+            }
+            guard methods.allSatisfy(["GET", "HEAD", "PUT", "POST", "DELETE"].contains) else {
+                throw S3Error.invalidRequest(
+                    "an AllowedMethod must be GET, HEAD, PUT, POST or DELETE")
+            }
+            guard (origins + headers).allSatisfy({ $0.utf8.count { $0 == UInt8(ascii: "*") } <= 1 })
+            else {
+                throw S3Error.invalidRequest("an AllowedOrigin or AllowedHeader can have one *")
+            }
+        }
+    }
+
+    static let vary = ObjectHeader(
+        "Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method")
+    private static let limit = 100
+
+    private let rules: [Rule]
+    let text: String
+
+    init(_ bytes: [UInt8]) throws {
+        let document = try XMLTree(bytes, root: "CORSConfiguration")
+        try document.allow(repeated: ["CORSRule"])
+        rules = try document.children.map(Rule.init)
+        guard (1...Self.limit).contains(rules.count) else {
+            throw S3Error.malformedXML("the document must have 1 to \(Self.limit) rules")
+        }
+        text = String(
+            buffer: XMLWriter.document("CORSConfiguration") { xml in
+                for rule in document.children { xml.add(rule) }
+            })
+    }
+
+    private static func fits(_ text: some StringProtocol, anyOf patterns: [String]) -> Bool {
+        patterns.contains { pattern in
+            guard let star = pattern.utf8.firstIndex(of: UInt8(ascii: "*")) else {
+                return pattern == text
+            }
+            return text.utf8.count >= pattern.utf8.count - 1
+                && text.utf8.starts(with: pattern.utf8[..<star])
+                && text.utf8.reversed().starts(with: pattern.utf8[star...].dropFirst().reversed())
+        }
+    }
+
+    /// Returns the headers of the first rule that allows a request, or its preflight.
+    func headers(for call: S3Call) -> [ObjectHeader]? {
+        let method = call["access-control-request-method"] ?? call.http.method.description
+        let asked = call["access-control-request-headers"]?.lowercased().listItems ?? []
+        guard let origin = call["origin"], asked.count <= Fields.limit,
+            let rule = rules.first(where: { rule in
+                rule.methods.contains(method) && Self.fits(origin, anyOf: rule.origins)
+                    && asked.allSatisfy { Self.fits($0, anyOf: rule.headers) }
+            })
+        else { return nil }
+        let isForAll = rule.origins.contains("*")
+        let values = [
+            ("Allow-Origin", isForAll ? "*" : origin),
+            ("Allow-Credentials", isForAll ? "" : "true"),
+            ("Allow-Methods", rule.methods.joined(separator: ", ")),
+            ("Allow-Headers", asked.joined(separator: ", ")),
+            ("Expose-Headers", rule.exposed.joined(separator: ", ")),
+            ("Max-Age", rule.maxAge ?? ""),
+        ]
+        return values.filter { !$1.isEmpty }.map { ObjectHeader("Access-Control-\($0)", $1) }
+    }
+}

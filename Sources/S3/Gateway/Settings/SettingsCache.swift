@@ -1,0 +1,66 @@
+import BucketMessages
+import Buckets
+import Locks
+import Model
+
+/// Keeps the settings that requests without a key need, so that those cannot flood the cluster.
+final class SettingsCache: Sendable {
+    struct Entry: Sendable {
+        var everyone = Identity.nobody
+        var cors: CORSRules?
+    }
+
+    private struct State {
+        var entries: [BucketName: (entry: Entry, readAt: Duration, isRenewing: Bool)] = [:]
+        var reads = 0
+        var changes = 0
+    }
+
+    /// The time within which every gateway obeys a change; one request renews an entry after half of it.
+    private static let lifetime = Duration.seconds(1)
+    private static let entryLimit = 1024
+    private static let readLimit = 1024
+
+    private let state = Mutex(State())
+
+    /// Returns a bucket's settings; an absent bucket has none, so that strangers cannot probe for names.
+    func entry(of bucket: BucketHandle, now: Duration) async throws -> Entry {
+        let name = bucket.name
+        let (known, changes) = try state.withLock { state -> (Entry?, Int) in
+            if let known = state.entries[name],
+                now < known.readAt + Self.lifetime / (known.isRenewing ? 1 : 2)
+            {
+                return (known.entry, 0)
+            }
+            guard state.reads < Self.readLimit else {
+                throw S3Error(503, "SlowDown", "too many requests wait for the settings of buckets")
+            }
+            state.entries[name]?.isRenewing = true
+            state.reads += 1
+            return (nil, state.changes)
+        }
+        if let known { return known }
+        defer { state.withLock { $0.reads -= 1 } }
+        var entry = Entry()
+        do {
+            let stored = try await BucketConfiguration(of: bucket)
+            entry.cors = try stored[.cors].map(CORSRules.init)
+            if let policy = stored[.policy] {
+                entry.everyone = try PublicPolicy.grantee(of: policy, for: name)
+            }
+        } catch let error as BucketError where error.kind == .noBucket {}
+        state.withLock { state in
+            if state.entries.count >= Self.entryLimit { state.entries = [:] }
+            if state.changes == changes { state.entries[name] = (entry, now, false) }
+        }
+        return entry
+    }
+
+    /// Makes this gateway obey its own change at once.
+    func forget(_ name: BucketName) {
+        state.withLock { state in
+            state.entries[name] = nil
+            state.changes += 1
+        }
+    }
+}
