@@ -166,10 +166,8 @@ public final class Volume: Sendable {
     public let id: VolumeID
     /// The collection it belongs to; empty for the default one.
     public let collection: String
-    /// The bucket to which the volume would belong by its collection's name; see ``bucket``.
-    package let namedBucket: BucketName?
-    /// Whether this is a bucket's names volume.
-    package let holdsNames: Bool
+    /// What the volume holds, going by its collection's name alone; see ``bucket``.
+    package let kind: CollectionKind
     let paths: VolumePaths
     let environment: VolumeEnvironment
     let diskID: UInt32
@@ -210,8 +208,7 @@ public final class Volume: Sendable {
         mayListDamage = Atomic(!state.damage.files.isEmpty)
         id = paths.name.id
         collection = paths.name.collection
-        namedBucket = BucketName(collection: collection)
-        holdsNames = BucketName.holdsNames(collection)
+        kind = CollectionKind(collection)
         self.paths = paths
         self.environment = environment
         self.diskID = diskID

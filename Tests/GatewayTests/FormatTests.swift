@@ -14,12 +14,12 @@ import Testing
 
     @Test func onlyTheCollectionWithTheHashHoldsNames() throws {
         let bucket = try #require(BucketName("a--b.c"))
-        #expect(BucketName(namesCollection: bucket.namesCollection) == bucket)
+        #expect(CollectionKind(bucket.namesCollection) == .bucketNames(bucket))
         for other in [
             "s3names_a--b.c", "s3names_a--b.c_80000000", bucket.namesCollection + "0",
             bucket.dataCollection,
         ] {
-            #expect(!BucketName.holdsNames(other))
+            #expect(!CollectionKind(other).holdsNames)
         }
     }
 

@@ -9,9 +9,9 @@ extension AdminSession {
     ) async throws(ClientFailure) -> VolumeInventory {
         var all = try await inventory(
             collection: collection, ids, isExhaustive: isExhaustive, access: access)
-        guard let bucket = collection.flatMap(BucketName.init(dataCollection:)) else { return all }
+        guard let companion = CollectionKind(collection ?? "").companion else { return all }
         let names = try await inventory(
-            collection: bucket.namesCollection, ids, isExhaustive: isExhaustive, access: access)
+            collection: companion, ids, isExhaustive: isExhaustive, access: access)
         all.volumes = (all.volumes + names.volumes).sorted { $0.id < $1.id }
         // A volume of an unknown collection is in both lists.
         let known = Set(all.unserved.map(\.name.id))

@@ -48,13 +48,9 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
         includes(name.id) && selects(collection: name.collection)
     }
 
-    /// The collection of a bucket's names, which is selected with that of its data.
-    private var namesCollection: String? {
-        collection.flatMap(BucketName.init(dataCollection:))?.namesCollection
-    }
-
     func selects(collection name: String) -> Bool {
-        collection?.isExactly(name) != false || name == namesCollection
+        guard let collection else { return true }
+        return collection.isExactly(name) || name == CollectionKind(collection).companion
     }
 
     /// Whether every volume of another scope is in this one.
@@ -72,7 +68,7 @@ package struct VolumeScope: Sendable, Codable, Equatable, CustomStringConvertibl
 
 extension VolumeName {
     /// The position of a volume in a backup or restore, both of which take the names of buckets first.
-    var copyOrder: (Int, VolumeID) { (BucketName.holdsNames(collection) ? 0 : 1, id) }
+    var copyOrder: (Int, VolumeID) { (CollectionKind(collection).holdsNames ? 0 : 1, id) }
 }
 
 /// A callback that receives each volume's result as soon as it is known.

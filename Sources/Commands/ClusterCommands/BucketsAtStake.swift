@@ -24,7 +24,7 @@ struct BucketsAtStake {
                 var found: [CatalogVolume] = []
                 for id in ids {
                     guard let volume = try await cluster.client.catalogVolume(id),
-                        BucketName(collection: volume.collection) != nil
+                        CollectionKind(volume.collection) != .files
                     else { continue }
                     found.append(volume)
                 }
@@ -46,7 +46,7 @@ struct BucketsAtStake {
             }
             return changed
         }
-        let buckets = Set((changed ?? before).compactMap { BucketName(collection: $0.collection) })
+        let buckets = Set((changed ?? before).compactMap { CollectionKind($0.collection).bucket })
         if !buckets.isEmpty { check(masters, buckets.sorted()) }
     }
 

@@ -18,7 +18,7 @@ extension VolumeAdmin.Replication {
         // The same holds for names, which depend on their bucket's data.
         let isLowering =
             before.members.count > replication.copies && before.ratio == nil
-            && !BucketName.holdsNames(before.collection)
+            && CollectionKind(before.collection).followsRules
         var isChosen = isLowering && !before.isInSync
         if isChosen { try await removeSurplus(of: id, for: replication, isConfirmed, cluster) }
         while true {
@@ -43,7 +43,7 @@ extension VolumeAdmin.Replication {
                     + "\(after.missing.map(\.node).listed()) is not connected: see `weed status`")
         }
         let isRaised =
-            BucketName.holdsNames(after.collection) && after.replication != "\(replication)"
+            !CollectionKind(after.collection).followsRules && after.replication != "\(replication)"
         return text(before, after) + (isRaised ? "; the names of its bucket need that" : "")
     }
 

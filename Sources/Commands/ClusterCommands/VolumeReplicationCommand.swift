@@ -284,5 +284,5 @@ extension VolumeAdmin {
 }
 
 extension ListedVolume {
-    fileprivate var holdsNames: Bool { BucketName.holdsNames((entry?.info ?? info).collection) }
+    fileprivate var holdsNames: Bool { CollectionKind((entry?.info ?? info).collection).holdsNames }
 }

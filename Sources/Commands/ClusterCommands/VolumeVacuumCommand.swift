@@ -63,7 +63,7 @@ extension VolumeAdmin {
             let ids = try numbers.ids()
             try AdminSession.reading(admin.masters) { cluster in
                 try await cluster.checkUnlocked()
-                let names = BucketName(dataCollection: collection)?.namesCollection
+                let names = CollectionKind(collection).companion
                 for volume in try await volumes(ids, cluster)
                 where collection.isEmpty || collection.isExactly(volume.info.collection)
                     || names == volume.info.collection

@@ -124,7 +124,7 @@ final class SiteView: Sendable {
                     state.bucketVolumes = [:]
                 }
                 for row in page.entries { state.rows[row.volume] = row }
-                for row in page.entries where BucketName(collection: row.collection) != nil {
+                for row in page.entries where CollectionKind(row.collection) != .files {
                     state.bucketVolumes[row.collection, default: []].insert(row.volume)
                 }
                 for id in page.removed { state.rows[id] = nil }
@@ -220,7 +220,7 @@ final class SiteView: Sendable {
 
     /// The buckets that have a names volume, sorted.
     var buckets: [BucketName] {
-        state.withLock { $0.bucketVolumes.keys.compactMap(BucketName.init(namesCollection:)) }
+        state.withLock { $0.bucketVolumes.keys.compactMap { CollectionKind($0).bucketOfNames } }
             .filter { !liveVolumes(inBucket: $0.namesCollection).isEmpty }.sorted()
     }
 
@@ -265,8 +265,7 @@ final class SiteView: Sendable {
             switch holding(of: id, ignoringCopies: true) {
             case .missing, .deleted: break
             case .unavailable: return nil
-            // The keys of names are hashes, which say nothing about the age of a file.
-            case .open(let row, _) where BucketName.holdsNames(row.collection): break
+            case .open(let row, _) where CollectionKind(row.collection).hasHashedKeys: break
             case .open(_, let replicas):
                 for replica in replicas {
                     guard let key = replica.entry.maxKey else { return nil }

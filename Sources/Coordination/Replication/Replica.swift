@@ -100,7 +100,7 @@ final class Replica: Sendable {
     init(_ volume: Volume, openID: OpenID, masters: ReplicaHost.Masters, now: Duration) {
         self.volume = volume
         openedAt = now
-        follower = volume.holdsNames ? ChangeFollower() : nil
+        follower = volume.kind.hasHashedKeys ? ChangeFollower() : nil
         var state = State(signal: volume.changeSignal, status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
         state.currentSince = now

@@ -28,7 +28,7 @@ package struct RequestedLayout: Sendable {
     /// Creates a request for a bucket's data, to which the TTL of a rule does not apply.
     init(bucket: BucketName, defaultReplication: ReplicaPlacement) {
         key = LayoutKey(collection: bucket.dataCollection, replication: defaultReplication)
-        lacks = (true, false, true)
+        lacks = (true, CollectionKind.bucketData(bucket).expiresByTTL, true)
         isForBucket = true
         hasBucketName = true
     }
@@ -54,7 +54,7 @@ package struct RequestedLayout: Sendable {
             throw ParameterError(description: "\(error)")
         }
         lacks = (replication.isEmpty, ttl.isEmpty, diskType.isEmpty)
-        hasBucketName = BucketName(collection: collection) != nil
+        hasBucketName = CollectionKind(collection) != .files
     }
 
     /// Returns the settings under the collection's rule.

@@ -27,7 +27,7 @@ struct BucketDirectory {
                 }
             }
             && topology.layouts.allSatisfy { layout in
-                BucketName(collection: layout.key.collection) == nil
+                CollectionKind(layout.key.collection) == .files
                     || layout.volumes.allSatisfy(topology.catalog.contains)
             }
         guard !isComplete else { return }

@@ -19,7 +19,7 @@ package struct BucketNotes: Sendable {
         reply.key = term
         for id in findings.keys {
             if let row = catalog[id], row.stage != .deleted,
-                let bucket = BucketName(namesCollection: row.collection)
+                let bucket = CollectionKind(row.collection).bucketOfNames
             {
                 reply.buckets.append(bucket.description)
             } else {

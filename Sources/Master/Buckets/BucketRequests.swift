@@ -150,7 +150,7 @@ struct BucketRequests {
 
     /// Returns the bucket to which a collection belongs, even if new masters have not heard of its names.
     func owner(of collection: String) async -> BucketName? {
-        guard let bucket = BucketName(collection: collection) else { return nil }
+        guard let bucket = CollectionKind(collection).bucket else { return nil }
         if core.newestCatalog.buckets.owner(of: collection) != nil { return bucket }
         let topology = core.topology
         for id in topology.volumes(ofCollection: collection).sorted().prefix(Self.markerProbes) {

@@ -99,7 +99,7 @@ package struct MarkerSurvey: Sendable {
 extension Topology {
     /// The collections of connected volumes that have a bucket's name, but no names volume.
     package var namelessBuckets: Set<BucketName> {
-        Set(layouts.compactMap { BucketName(dataCollection: $0.key.collection) })
+        Set(layouts.compactMap { CollectionKind($0.key.collection).bucketOfData })
             .filter { catalog.buckets[$0].names.isEmpty }
     }
 }

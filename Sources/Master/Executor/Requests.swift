@@ -31,8 +31,8 @@ extension MasterCore {
         }
         let ids = await ListingExecutor.run { [self] in
             let topology = topology
-            let names = collection.flatMap(BucketName.init(dataCollection:))?.namesCollection
-            let selected = [collection, names].compactMap(\.self)
+            let selected = [collection, CollectionKind(collection ?? "").companion].compactMap(
+                \.self)
             let ids =
                 collection == nil
                 ? topology.volumes.keys : selected.flatMap(topology.volumes(ofCollection:))

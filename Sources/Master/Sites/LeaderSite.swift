@@ -107,7 +107,7 @@ struct LeaderSite: SiteResources {
         plan.id = entry.volume
         // Names are protected as this site would protect those of a new bucket. For any other
         // volume, the place that the reception has planned is tried first.
-        if let bucket = BucketName(namesCollection: entry.collection) {
+        if let bucket = CollectionKind(entry.collection).bucketOfNames {
             plan.layout = BucketRequests(core: core).planForNames(of: bucket).layout
         } else if let place = try? await reception().place(for: entry.volume),
             !place.avoided.isEmpty || place.diskType != plan.layout.diskType

@@ -127,7 +127,7 @@ struct VolumePaths: Sendable, Equatable {
         } catch {
             throw NeedleError(error)
         }
-        guard BucketName.holdsNames(name.collection) else { return }
+        guard CollectionKind(name.collection).hasOrderedIndex else { return }
         for path in [orderedIndex, orderedScratch] { removeEnvironment(path) }
     }
 

@@ -22,7 +22,7 @@ extension VolumeStore {
         -> VolumeMove
     {
         let id = volume.id
-        let needsSlot = volume.base == nil && !volume.holdsNames
+        let needsSlot = volume.base == nil && volume.kind.takesSlot
         let found = directoryIDs.firstIndex { !$0.isEmpty && DirectoryID($0) == directory }
         guard let number = found, number != volume.directory else {
             throw .invalid("volume \(id): its target is no other usable directory of this server")

@@ -3,10 +3,12 @@ package import Model
 extension Volume {
     /// The bucket that owns the volume's files; an older collection of such a name has no marker.
     ///
-    /// For a volume with a ``namedBucket``, this may wait for the first page of the index.
+    /// If the volume's ``kind`` is a bucket's, this may wait for the first page of the index.
     package var bucket: BucketName? {
-        guard let namedBucket, (try? isLive(BucketName.markerKey)) != false else { return nil }
-        return namedBucket
+        guard let bucket = kind.bucket else { return nil }
+        // An index that cannot be read may hide a marker, so the files stay protected.
+        let hasMarker = (try? isLive(BucketName.markerKey)) ?? true
+        return hasMarker ? bucket : nil
     }
 
     /// The files that a server may keep beside a names volume, and which are deleted with it.

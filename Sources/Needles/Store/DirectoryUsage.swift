@@ -33,7 +33,7 @@ final class DirectoryUsage: Sendable {
         let collection: String
         var isUnusable = false
         var isThin = false
-        let holdsNames: Bool
+        let kind: CollectionKind
         var claimed: UInt64 = 0
         var needs = SpaceNeeds()
         var isCompacting = false
@@ -41,7 +41,7 @@ final class DirectoryUsage: Sendable {
         init(_ slot: VolumeStore.Slot, fullSize: UInt64) {
             directory = slot.directory
             collection = slot.name.collection
-            holdsNames = BucketName.holdsNames(collection)
+            kind = CollectionKind(collection)
             var size = fullSize
             switch slot {
             case .open(let volume):
@@ -55,7 +55,7 @@ final class DirectoryUsage: Sendable {
             case .failed, .unmounted: isUnusable = true
             case .deleting: break
             }
-            claimed = holdsNames ? 0 : min(fullSize - min(size, fullSize), 1 << 44)
+            claimed = kind.hasSizeLimit ? min(fullSize - min(size, fullSize), 1 << 44) : 0
         }
     }
 
@@ -76,7 +76,7 @@ final class DirectoryUsage: Sendable {
             let number = share.directory
             let step = isAdded ? 1 : -1
             totals[number].taken += step
-            if share.isThin || share.holdsNames { totals[number].withoutSlot += step }
+            if share.isThin || !share.kind.takesSlot { totals[number].withoutSlot += step }
             if share.isUnusable { totals[number].unusable += step }
             if share.claimed > 0 {
                 totals[number].growing += step

@@ -91,7 +91,7 @@ extension VolumeStore {
         let (number, count) = try placing.withLock { _ throws(NeedleError) in
             let number = try chooseDirectory(
                 diskType, bytes, for: collection,
-                needsSlot: needsSlot && !BucketName.holdsNames(collection))
+                needsSlot: needsSlot && CollectionKind(collection).takesSlot)
             return (number, try reserve(name, in: number, isIncoming: isIncoming))
         }
         table.closeWithdrawn(id)

@@ -40,11 +40,11 @@ package final class BucketHost: Sendable {
     package func perform(_ request: HostRequest, submit: @escaping Submit) async throws(BucketError)
         -> HostReply
     {
-        guard let volume = environment.volume(request.volume), volume.namedBucket == request.bucket,
-            volume.holdsNames == request.operation.isForNames
+        guard let volume = environment.volume(request.volume), volume.kind.bucket == request.bucket,
+            volume.kind.holdsNames == request.operation.isForNames
         else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
         do {
-            if volume.holdsNames {
+            if volume.kind.holdsNames {
                 try requireCurrent(volume)
                 if !isKnownAsMarked(volume) { try await requireNames(for: request, in: volume) }
             }

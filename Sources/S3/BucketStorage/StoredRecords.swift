@@ -59,7 +59,11 @@ extension Volume {
     ///
     /// Chunks never change. An older record may name deleted chunks, so it replaces only a damaged one.
     package func takesRestoredBucketFile(_ key: NeedleKey) -> Bool {
-        holdsNames ? hasDamagedRecord(key) : namedBucket != nil
+        switch kind {
+        case .files: false
+        case .bucketData: true
+        case .bucketNames: hasDamagedRecord(key)
+        }
     }
 
     func hasDamagedRecord(_ key: NeedleKey) -> Bool {

@@ -32,32 +32,20 @@ package struct BucketName: Sendable, Hashable, Comparable, CustomStringConvertib
         description = text
     }
 
-    /// Returns the bucket whose data would be in a collection, which may also be an ordinary one.
-    package init?(dataCollection name: String) {
+    /// Returns the bucket whose data would be in a collection; other modules ask ``CollectionKind``.
+    init?(dataCollection name: String) {
         guard name.utf8.starts(with: Self.dataPrefix.utf8) else { return nil }
         self.init(String(decoding: name.utf8.dropFirst(Self.dataPrefix.utf8.count), as: UTF8.self))
     }
 
     /// Returns the bucket whose names are in a collection.
-    package init?(namesCollection name: String) {
+    init?(namesCollection name: String) {
         guard name.utf8.starts(with: Self.namesPrefix.utf8) else { return nil }
         let text = name.utf8.dropFirst(Self.namesPrefix.utf8.count).prefix {
             $0 != UInt8(ascii: "_")
         }
         self.init(String(decoding: text, as: UTF8.self))
         guard namesCollection == name else { return nil }
-    }
-
-    /// Returns the bucket to which a collection would belong, for its data or its names.
-    package init?(collection name: String) {
-        guard let bucket = Self(dataCollection: name) ?? Self(namesCollection: name) else {
-            return nil
-        }
-        self = bucket
-    }
-
-    package static func holdsNames(_ collection: String) -> Bool {
-        Self(namesCollection: collection) != nil
     }
 
     package var dataCollection: String { Self.dataPrefix + description }

@@ -49,7 +49,8 @@ enum ReadPath {
     private static func mayRead(
         _ volume: Volume, _ request: HTTPRequest, _ exchange: Exchange, _ context: ReadContext
     ) -> Bool {
-        !volume.holdsNames && !request.isFromServer && context.access.showsCookies(to: exchange)
+        !volume.kind.hasHashedKeys && !request.isFromServer
+            && context.access.showsCookies(to: exchange)
     }
 }
 

@@ -29,7 +29,7 @@ package final class BucketService: Sendable {
             while (try? await Task.sleep(for: Self.indexInterval)) != nil {
                 let volumes = feed.take().compactMap(store.volume)
                 await host.indexes.maintain(
-                    volumes.filter { $0.holdsNames && replicas.isMember($0) })
+                    volumes.filter { $0.kind.hasOrderedIndex && replicas.isMember($0) })
             }
         }
     }

@@ -18,7 +18,7 @@ extension WriteHandler {
             length <= min(UInt64(UploadContext.loopWorkLimit), configuration.fileSizeLimit),
             fileID.key > 0 || fileID.cookie > 0, let form = DirectUpload.Form(request),
             let volume = store.volume(fileID.volume), volume.readOnlyReason == nil,
-            volume.hold == .none, volume.namedBucket == nil,
+            volume.hold == .none, case .files = volume.kind,
             volume.replication.copies == 1 || replicas.phase(of: volume) != .compatibility,
             case let budget = directories[volume].budget,
             budget.take(Int(length), leaving: budget.headroom)

@@ -54,7 +54,7 @@ package final class WritePath: Sendable {
             if loop.isCurrent { return completion(outcome) }
             loop.execute { completion(outcome) }
         }
-        if volume.namedBucket != nil, !mutation.mayChangeBucket, let bucket = volume.bucket {
+        if !mutation.mayChangeBucket, let bucket = volume.bucket {
             return finish(.failure(.local(.readOnly(volume.id, reason: bucket.refusal))))
         }
         switch mutation.origin {

@@ -31,7 +31,7 @@ struct ModelBuckets {
     }
 
     private func data(of names: ModelVolume) -> [ModelVolume] {
-        let collection = BucketName(namesCollection: names.users.name)?.dataCollection
+        let collection = CollectionKind(names.users.name).bucketOfNames?.dataCollection
         return cluster.sortedVolumes.filter { $0.users.name == collection }
     }
 
@@ -109,7 +109,7 @@ struct ModelBuckets {
 }
 
 extension ModelVolume {
-    var holdsNames: Bool { BucketName.holdsNames(settings.collection) }
+    var holdsNames: Bool { CollectionKind(settings.collection).holdsNames }
 
     /// Whether enough replicas can write; the leader excludes the others at the first change.
     var takesWrites: Bool { replicas.count { !$0.disk.isLow } >= min(2, replicas.count) }

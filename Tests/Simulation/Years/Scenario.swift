@@ -47,7 +47,7 @@ struct Scenario {
         var rule: CollectionRule
 
         var ttl: TimeToLive { end == .volumeTTL ? TimeToLive(minutes: lifetime / 60) : .none }
-        var bucket: BucketName? { BucketName(dataCollection: name) }
+        var bucket: BucketName? { CollectionKind(name).bucketOfData }
         var isSlow: Bool { filesPerSecond * Double(day) <= 1 }
     }
 

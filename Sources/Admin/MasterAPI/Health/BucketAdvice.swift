@@ -12,14 +12,14 @@ struct BucketAdvice {
 
     private var buckets: [BucketName] {
         guard let id = advice.only else { return catalog.buckets.all }
-        return [catalog[id].flatMap { BucketName(namesCollection: $0.collection) }].compactMap(
+        return [catalog[id].flatMap { CollectionKind($0.collection).bucketOfNames }].compactMap(
             \.self)
     }
 
     /// Returns a reason for each of these unavailable volumes that has a bucket's names.
     static func names(among volumes: [VolumeHealth]) -> [String] {
         volumes.compactMap { volume in
-            BucketName(namesCollection: volume.set.row.collection).map {
+            volume.set.kind.bucketOfNames.map {
                 "volume \(volume.set.id) has the names of bucket \($0), so all its requests fail"
             }
         }.limited

@@ -67,11 +67,12 @@ struct RuleSurvey {
     private func bucketWarning(_ rule: CollectionRule) -> String? {
         guard !rule.isEmpty, let bucket = view.topology.catalog.buckets.owner(of: rule.name.text)
         else { return nil }
-        guard rule.name.text == bucket.dataCollection else {
+        let kind = CollectionKind(rule.name.text)
+        guard kind.followsRules else {
             return "no rule applies to the names of bucket \(bucket), which follow its data in "
                 + bucket.dataCollection
         }
-        return rule.ttl == nil
+        return rule.ttl == nil || kind.expiresByTTL
             ? nil : "the TTL does not apply to bucket \(bucket): give it an S3 lifecycle rule"
     }
 

@@ -27,7 +27,7 @@ struct VolumePeer: Sendable {
     func deleteCollection(_ name: String) async throws(PeerError) {
         try await run { store in
             // Shards have no marker, so they count as a bucket's unless a replica shows otherwise.
-            if let bucket = BucketName(collection: name),
+            if let bucket = CollectionKind(name).bucket,
                 case let own = store.volumes.filter({ $0.collection == name }),
                 own.contains(where: { $0.bucket != nil })
                     || (own.isEmpty

@@ -31,7 +31,7 @@ struct BucketRounds {
         self.options = options
         retries = RetryRounds(options, console: directory.console)
         guard !options.scope.namesVolumes else { return }
-        for bucket in volumes.compactMap({ BucketName(namesCollection: $0.collection) })
+        for bucket in volumes.compactMap({ CollectionKind($0.collection).bucketOfNames })
         where options.scope.selects(collection: bucket.dataCollection) {
             results[bucket] = [:]
         }
@@ -39,7 +39,7 @@ struct BucketRounds {
 
     /// Keeps the result of a bucket's volume for later, or returns `false` for any other volume.
     mutating func keep(_ result: Saved, of name: VolumeName) -> Bool {
-        guard let bucket = BucketName(collection: name.collection), results[bucket] != nil else {
+        guard let bucket = CollectionKind(name.collection).bucket, results[bucket] != nil else {
             return false
         }
         let earlier = try? results[bucket]?[name]?.get()
@@ -60,7 +60,7 @@ struct BucketRounds {
             }
             let listed = Dictionary(
                 grouping: try await source.volumes(in: options.scope).sizes.keys
-            ) { BucketName(collection: $0.collection) }
+            ) { CollectionKind($0.collection).bucket }
             for bucket in pending where !again.contains(bucket) && isIntact(bucket) {
                 if try await !saveData(of: bucket, listed: listed[bucket] ?? [], save) {
                     again.insert(bucket)
@@ -97,7 +97,7 @@ struct BucketRounds {
     }
 
     private func names(of bucket: BucketName) -> [VolumeName] {
-        volumes(of: bucket).filter { BucketName.holdsNames($0.collection) }
+        volumes(of: bucket).filter { CollectionKind($0.collection).holdsNames }
     }
 
     /// Returns `false` if a volume was unreachable, and the round should be repeated.
@@ -151,14 +151,14 @@ struct BucketRounds {
     private mutating func reportLoss(
         of gone: [VolumeName], in bucket: BucketName, names: [VolumeName]
     ) {
-        let data = Set(gone.filter { !BucketName.holdsNames($0.collection) }.map(\.id))
+        let data = Set(gone.filter { !CollectionKind($0.collection).holdsNames }.map(\.id))
         let lost: [VolumeName]
         if self.names(of: bucket).isEmpty {
             // An ordinary collection may have taken the name of a deleted bucket.
             let isMarked = volumes(of: bucket).contains {
                 (try? image(of: $0.id).file(BucketName.markerKey)) != nil
             }
-            lost = isMarked ? gone.filter { BucketName.holdsNames($0.collection) } : []
+            lost = isMarked ? gone.filter { CollectionKind($0.collection).holdsNames } : []
         } else {
             let isNeeded = !data.isEmpty && (try? haveData(names, in: data)) != true
             lost = isNeeded ? gone.filter { data.contains($0.id) } : []

@@ -32,7 +32,7 @@ struct RestoredBuckets {
         self.run = run
         for names in backups {
             // If the cluster does not answer, the restore of the volume reports that.
-            guard let bucket = BucketName(namesCollection: names.collection),
+            guard let bucket = CollectionKind(names.collection).bucketOfNames,
                 let obstacle = try? await obstacle(to: bucket, saved: names, among: backups)
             else { continue }
             buckets[bucket] = Progress(comparedNames: names, obstacle: obstacle)
@@ -50,7 +50,7 @@ struct RestoredBuckets {
                 try await BucketLife($0).namesVolume()
             }
             if other != nil { return .otherBucket }
-            for saved in all where BucketName(collection: saved.collection) == bucket {
+            for saved in all where CollectionKind(saved.collection).bucket == bucket {
                 let present = try await run.target.volume(saved.volume)?.collection
                 if let present, present != saved.collection { return .usedID }
             }
@@ -69,7 +69,7 @@ struct RestoredBuckets {
 
     /// Returns whether a volume is restored as such, rather than by its bucket's objects.
     func takesVolume(_ backup: VolumeBackup) -> Bool {
-        BucketName(collection: backup.collection).flatMap { buckets[$0] }?.obstacle == nil
+        CollectionKind(backup.collection).bucket.flatMap { buckets[$0] }?.obstacle == nil
     }
 
     mutating func note(_ volume: VerifiedVolume, isCreated: Bool) {
@@ -78,7 +78,7 @@ struct RestoredBuckets {
         progress.volumes.append(volume.backup.volume)
         if isCreated {
             progress.hasNewVolume = true
-        } else if BucketName.holdsNames(volume.backup.collection) {
+        } else if CollectionKind(volume.backup.collection).holdsNames {
             progress.comparedNames = volume.backup
         }
         buckets[bucket] = progress
@@ -86,7 +86,7 @@ struct RestoredBuckets {
 
     /// Keeps status from calling a bucket healthy whose restore is interrupted after its names.
     func noteCreation(of volume: VerifiedVolume) async {
-        guard let bucket = BucketName(namesCollection: volume.backup.collection) else { return }
+        guard let bucket = CollectionKind(volume.backup.collection).bucketOfNames else { return }
         await ObjectRestorer(of: bucket, for: run).markIncomplete()
     }
 

@@ -63,7 +63,7 @@ struct Differences {
         case .unreadable:
             return "\(restore("-damaged")) replaces only the \(files) with the backup's version"
         case .unrestorable:
-            let forBucket = BucketName(collection: backup.collection).map {
+            let forBucket = CollectionKind(backup.collection).bucket.map {
                 "; in an S3 bucket, which takes no changes by id, "
                     + "\(commands.weed("bucket check \($0)")) lists the objects instead"
             }

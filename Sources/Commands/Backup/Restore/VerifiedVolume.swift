@@ -18,7 +18,7 @@ struct VerifiedVolume: Sendable {
 
     /// The bucket that the volume belongs to; an ordinary collection of such a name has no marker.
     var bucket: BucketName? {
-        guard let bucket = BucketName(collection: backup.collection),
+        guard let bucket = CollectionKind(backup.collection).bucket,
             (try? image.file(BucketName.markerKey)) != nil
         else { return nil }
         return bucket

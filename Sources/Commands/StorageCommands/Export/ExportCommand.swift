@@ -165,7 +165,7 @@ struct ExportCommand: Previewable {
         if let objects = try selectedObjects() { return try export(objects, filter) }
         let source = try openSource()
         if let bucket = source.volumes.lazy.compactMap({
-            BucketName(namesCollection: $0.collection)
+            CollectionKind($0.collection).bucketOfNames
         }).first {
             Terminal.error(
                 "weed: this takes the pieces of buckets as they are stored; "

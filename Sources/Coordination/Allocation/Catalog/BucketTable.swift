@@ -37,10 +37,11 @@ package struct BucketTable: Sendable, Hashable {
 
     /// Returns the bucket to which a collection belongs, or `nil` for an ordinary collection.
     package func owner(of collection: String) -> BucketName? {
-        guard let bucket = BucketName(dataCollection: collection) else {
-            return BucketName(namesCollection: collection)
+        switch CollectionKind(collection) {
+        case .files: nil
+        case .bucketData(let bucket): self[bucket].names.isEmpty ? nil : bucket
+        case .bucketNames(let bucket): bucket
         }
-        return self[bucket].names.isEmpty ? nil : bucket
     }
 
     mutating func replace(_ old: VolumeRow?, with new: VolumeRow?) {
@@ -49,7 +50,7 @@ package struct BucketTable: Sendable, Hashable {
     }
 
     private mutating func count(_ row: VolumeRow, by step: Int) {
-        guard row.stage != .deleted, let bucket = BucketName(collection: row.collection) else {
+        guard row.stage != .deleted, let bucket = CollectionKind(row.collection).bucket else {
             return
         }
         // The entry leaves the table meanwhile, or each change would copy its sets.

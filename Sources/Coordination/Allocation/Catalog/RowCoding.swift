@@ -369,7 +369,7 @@ extension CatalogChange {
     /// The oldest format that can hold the change.
     package var format: StateFormat {
         switch self {
-        case .put(let row) where BucketName.holdsNames(row.collection): .buckets
+        case .put(let row) where CollectionKind(row.collection).holdsNames: .buckets
         case .put(let row) where row.encodings.listed.contains { $0.encoding.kind == .objects }:
             .tiers
         case .put(let row) where row.stage == .converting || !row.encodings.isEmpty: .erasureCoding

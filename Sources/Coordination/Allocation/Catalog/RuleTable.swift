@@ -42,7 +42,7 @@ package struct RuleTable: Sendable, Hashable {
 
     /// Returns the rule of a collection: that with its name, or else with the longest pattern.
     package func rule(for collection: String) -> CollectionRule? {
-        guard !isEmpty, !BucketName.holdsNames(collection) else { return nil }
+        guard !isEmpty, CollectionKind(collection).followsRules else { return nil }
         return named[ExactName(collection)] ?? patterns.first { $0.matches(collection) }
     }
 

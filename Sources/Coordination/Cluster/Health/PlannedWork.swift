@@ -16,7 +16,7 @@ struct PlannedWork {
     private var sufficientCopies: Int {
         let set = self.set
         guard set.row.isResizing else { return set.wanted }
-        if let bucket = BucketName(namesCollection: set.row.collection) {
+        if let bucket = set.kind.bucketOfNames {
             let need = NamesProtection(of: bucket, in: catalog, defaultReplication: .single)
             return min(need.storedCopies, set.wanted)
         }

@@ -55,7 +55,7 @@ package struct Intake {
                 limit, map.volumeSizeLimit(on: member.server.key, diskType: member.diskType))
         }
         // A bucket has only one names volume, which must therefore never count as full.
-        sizeLimit = set.holdsNames ? max(limit, 2 * min(size, 1 << 62)) : limit
+        sizeLimit = set.kind.hasSizeLimit ? limit : max(limit, 2 * min(size, 1 << 62))
         closure = isFull ? .full : nil
     }
 

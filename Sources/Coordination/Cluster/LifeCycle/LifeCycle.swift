@@ -96,7 +96,7 @@ struct LifeCycle<Map: ClusterMap> {
 
     /// The step that the volume is old enough for, whether or not it can run.
     var dueStep: DueStep? {
-        guard !isArriving, !self.set.holdsNames else { return nil }
+        guard !isArriving, self.set.kind.followsRules else { return nil }
         let set = self.set
         let quiet = planner.scheduler.settings.encodeAfter
         let inherited = inheritedStep

@@ -162,8 +162,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     package var id: VolumeID { row.id }
     var name: VolumeName { VolumeName(collection: row.collection, id: id) }
 
-    /// Whether this is a bucket's names volume, which stays a plain volume.
-    package var holdsNames: Bool { BucketName.holdsNames(row.collection) }
+    package var kind: CollectionKind { CollectionKind(row.collection) }
     /// The number of replicas that the replication setting requires.
     package var wanted: Int { row.replication.copies }
     /// Whether clients may use the replicas; false during creation or conversion, and after deletion.

@@ -13,7 +13,7 @@ struct NamesPlanner<Map: ClusterMap> {
 
     /// Returns `nil` unless the volume holds the names of a bucket.
     init?(planner: Planner<Map>, set: ReplicaSet) {
-        guard let bucket = BucketName(namesCollection: set.row.collection) else { return nil }
+        guard let bucket = set.kind.bucketOfNames else { return nil }
         self.planner = planner
         self.set = set
         self.bucket = bucket

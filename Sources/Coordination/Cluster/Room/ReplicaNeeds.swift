@@ -6,7 +6,7 @@ package import ReplicaControl
 package enum ReplicaNeeds {
     /// Returns whether a replica takes a slot, which neither a thin one nor a bucket's names do.
     package static func takesSlot(in collection: String, isThin: Bool = false) -> Bool {
-        !isThin && !BucketName.holdsNames(collection)
+        !isThin && CollectionKind(collection).takesSlot
     }
 
     /// Returns why a server's release must not hold a volume of a collection.

@@ -83,7 +83,7 @@ struct RequestPlanner<Map: ClusterMap> {
         let encodings = EncodingPlanner(planner: planner, set: set)
         switch request {
         case .create, .discard: preconditionFailure("\(request.kind) needs no row")
-        case .encode where set.holdsNames, .tier where set.holdsNames:
+        case .encode where !set.kind.canBeEncoded, .tier where !set.kind.canBeEncoded:
             throw Obstacle(.refused, "it holds the names of a bucket, which change too often")
         case .discardShards: return try encodings.discardShards()
         case .delete: return delete(set)
@@ -171,7 +171,7 @@ struct RequestPlanner<Map: ClusterMap> {
         {
             throw Obstacle(.refused, "volume \(info.id) exists already")
         }
-        if let bucket = BucketName(namesCollection: info.collection),
+        if let bucket = CollectionKind(info.collection).bucketOfNames,
             !map.catalog.buckets[bucket].names.isEmpty
                 || planner.scheduler.running.values.contains(where: {
                     $0.kind == .create && $0.collection == info.collection

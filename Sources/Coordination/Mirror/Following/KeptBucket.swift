@@ -11,7 +11,7 @@ struct KeptBucket {
 
     /// Returns `nil` unless the collection belongs to such a bucket.
     init?(collection: String, source: SiteView, standby: SiteView) {
-        guard let name = BucketName(collection: collection) else { return nil }
+        guard let name = CollectionKind(collection).bucket else { return nil }
         self.name = name
         self.source = source
         self.standby = standby

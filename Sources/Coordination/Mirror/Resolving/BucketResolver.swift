@@ -21,7 +21,7 @@ struct BucketResolver {
         _ row: CatalogEntry, _ replica: SiteReplica, site: SiteView, primary: SiteView,
         isFenced: Bool, _ throttle: Throttle
     ) async throws(StepError) {
-        guard let name = BucketName(collection: row.collection) else { return nil }
+        guard let name = CollectionKind(row.collection).bucket else { return nil }
         self.name = name
         self.site = site
         self.primary = primary

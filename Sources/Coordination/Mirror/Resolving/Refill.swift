@@ -99,7 +99,7 @@ package struct Refill {
         let ids = Set(plan.available + plan.lost).sorted()
         plan.buckets = Set(
             ids.compactMap { own.row(of: $0) ?? other.row(of: $0) }.compactMap {
-                BucketName(collection: $0.collection)
+                CollectionKind($0.collection).bucket
             })
         if let warning = await CopyPlan(ids, from: other, sites[1], to: own, sites[0]).warning {
             environment.log(warning, isWarning: true)

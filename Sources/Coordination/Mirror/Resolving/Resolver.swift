@@ -120,7 +120,7 @@ package struct Resolver {
             notice: { [environment] in environment.log($0, isWarning: false) })
         // Names go last, so that the primary gets no object before its chunks.
         let names = Set(
-            ids.filter { BucketName.holdsNames(views[0].row(of: $0)?.collection ?? "") })
+            ids.filter { CollectionKind(views[0].row(of: $0)?.collection ?? "").holdsNames })
         for id in plan.ordered(ids.filter { !names.contains($0) }) + names.sorted() {
             do {
                 let isDropped: Bool
@@ -212,7 +212,7 @@ package struct Resolver {
         case .missing, .open: options.keeps
         case .deleted(let row):
             options.choice == .keep && !isFenced
-                && !(options.volumes.isEmpty && BucketName(collection: row.collection) != nil)
+                && !(options.volumes.isEmpty && CollectionKind(row.collection) != .files)
         case .unavailable: false
         }
     }

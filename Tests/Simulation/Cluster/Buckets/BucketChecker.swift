@@ -127,7 +127,7 @@ final class BucketChecker {
     }
 
     func noteSubmission(of change: BucketChange, to volume: Volume) {
-        guard !volume.holdsNames, change.content == nil, let bucket = volume.namedBucket,
+        guard !volume.kind.holdsNames, change.content == nil, let bucket = volume.kind.bucket,
             deleted.insert(File(volume: volume.id, key: change.id.key)).inserted
         else { return }
         for (names, server) in replicas(of: world.register.catalog.buckets[bucket].names) {
@@ -136,7 +136,7 @@ final class BucketChecker {
     }
 
     func checkFiles(of names: Volume, on server: Server) {
-        guard let bucket = names.namedBucket, server.isAlive,
+        guard let bucket = names.kind.bucket, server.isAlive,
             world.oracle.volumes[names.id]?.isUnprotected == false,
             world.soundMembers(of: names.id).contains(where: { $0 === server.machine })
         else { return }

@@ -62,7 +62,7 @@ final class BucketLosses {
     func noteMerge(of id: VolumeID) {
         // Chunks never change, so a merge of data can at most bring back unused ones.
         guard let history = world.oracle.volumes[id],
-            BucketName.holdsNames(world.name(of: id).collection)
+            CollectionKind(world.name(of: id).collection).holdsNames
         else { return }
         if world.leader?.scheduler.running[id]?.kind == .merge
             || (world.oracle.haveClocksStepped && !history.rolledBack.isEmpty)
@@ -84,7 +84,7 @@ final class BucketLosses {
     }
 
     func noteAcknowledged(_ change: BucketChange, in volume: Volume, appliedAt: Ticks) {
-        guard let floor = changes[volume.id]?[change.id.key]?.floor, let bucket = volume.namedBucket
+        guard let floor = changes[volume.id]?[change.id.key]?.floor, let bucket = volume.kind.bucket
         else { return }
         changes[volume.id]?[change.id.key]?.floor = max(floor, appliedAt)
         if change.id.key == RecordKey.descriptor, floor < 0 { namesVolumes[bucket] = volume.id }
@@ -107,8 +107,8 @@ final class BucketLosses {
         {
             note(.noCurrentMember, for: volume.id)
         }
-        guard volume.holdsNames, let exception = exceptions[volume.id],
-            let bucket = volume.namedBucket, isJudged || server.host.readRule(of: volume) == .local
+        guard volume.kind.holdsNames, let exception = exceptions[volume.id],
+            let bucket = volume.kind.bucket, isJudged || server.host.readRule(of: volume) == .local
         else { return }
         for (key, known) in (changes[volume.id] ?? [:]).sorted(by: { $0.key < $1.key }) {
             let tag = server.peek(key, in: volume).flatMap { try? NameRecord(stored: $0) }?.tag ?? 0

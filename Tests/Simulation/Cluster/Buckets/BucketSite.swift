@@ -59,7 +59,7 @@ final class BucketSite: @unchecked Sendable {
         if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
         return try await host.perform(request) { [self] change, volume in
             checker.noteSubmission(of: change, to: volume)
-            if let site = world.site, change.content == nil, !volume.holdsNames {
+            if let site = world.site, change.content == nil, !volume.kind.holdsNames {
                 site.mirror.gateways?.checker.checkDeletion(of: change.id, by: request, on: site)
             }
             let own = GatewayChange(

@@ -42,7 +42,7 @@ struct GatewayChange: Change {
             }
             if !isPlain { site.losses.inspect(volume, on: server) }
             applied.apply(to: volume) { result.value = $0 }
-            if !isPlain, volume.holdsNames, case .success = result.value {
+            if !isPlain, volume.kind.holdsNames, case .success = result.value {
                 appliedAt.value = site.world.now
                 site.losses.noteApplied(change)
             }
@@ -50,7 +50,7 @@ struct GatewayChange: Change {
                 "\(server.name): \(change.content == nil ? "delete" : "put") of \(change.id): "
                     + "\(result.value.map { _ in })"
             )
-            if volume.holdsNames, change.content != nil {
+            if volume.kind.holdsNames, change.content != nil {
                 site.checker.checkFiles(of: volume, on: server)
             }
             completion(result.value)

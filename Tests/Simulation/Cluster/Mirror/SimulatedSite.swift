@@ -65,10 +65,12 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
         }
     }
 
-    func holdsNames(_ id: VolumeID) -> Bool { BucketName.holdsNames(world.name(of: id).collection) }
+    func holdsNames(_ id: VolumeID) -> Bool {
+        CollectionKind(world.name(of: id).collection).holdsNames
+    }
 
     func holdsChunks(_ id: VolumeID) -> Bool {
-        BucketName(dataCollection: world.name(of: id).collection) != nil
+        CollectionKind(world.name(of: id).collection).bucketOfData != nil
     }
 
     func newVolumeID() -> VolumeID {
@@ -288,7 +290,7 @@ struct LeaderResources: SiteResources {
 
     func createVolume(_ entry: CatalogEntry) async throws(StepError) {
         let collection = String(entry.collection.trimmingPrefix(MirrorPlant.disguise))
-        let isRaised = BucketName.holdsNames(collection) && site.replication == 1
+        let isRaised = CollectionKind(collection).holdsNames && site.replication == 1
         try await create(
             entry.volume, in: collection, ttl: entry.ttl,
             replication: isRaised ? 2 : site.replication,
