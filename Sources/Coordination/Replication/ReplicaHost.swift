@@ -371,9 +371,10 @@ package final class ReplicaHost: Sendable {
         afterMissing key: NeedleKey, in volume: Volume, isConfirmed: Bool, mayForward: Bool
     ) -> ReadStep {
         let isUnprotected = volume.replication.copies > 1 && members(of: volume) == nil
+        // An index that cannot be read does not prove that the replica has ever had the key.
+        let mayHaveMissedWrite = isUnprotected && !((try? volume.isKnown(key)) ?? false)
         return .afterLocalMiss(
-            isConfirmed: isConfirmed,
-            mayHaveMissedWrite: isUnprotected && (try? volume.isKnown(key)) != true,
+            isConfirmed: isConfirmed, mayHaveMissedWrite: mayHaveMissedWrite,
             mayForward: mayForward)
     }
 

@@ -85,7 +85,7 @@ final class ShardStore: Sendable {
         -> PageRun
     {
         let copy = try listedCopy(of: format.id(of: number))
-        guard copy.header?.belongs(to: format) != false else {
+        if let header = copy.header, !header.belongs(to: format) {
             throw StepError(.notFound, "\(copy.path) is from another attempt to encode the volume")
         }
         do throws(DiskError) {

@@ -197,7 +197,7 @@ extension MasterShared {
         guard layout.isForBucket else {
             return owner.map { "collection \(collection) takes no files: \($0.refusal)" }
         }
-        return owner.map(busyBuckets.contains) == false
-            ? nil : "the bucket is being created or deleted"
+        if let owner, !busyBuckets.contains(owner) { return nil }
+        return "the bucket is being created or deleted"
     }
 }

@@ -108,8 +108,9 @@ public enum OfflineCompaction {
         let other = try? IndexInspector(
             directory: paths.directory, indexDirectory: recorded, name: paths.name)
         // A data file that was cut between two records looks intact to everything but its index.
-        let isSafe = other.map { (try? $0.showsLoss()) == false } ?? hasIndex
-        guard !isSafe else { return }
+        // An index that fails while it is read may hide a loss.
+        let mayHaveLoss = other.map { (try? $0.showsLoss()) ?? true } ?? !hasIndex
+        guard mayHaveLoss else { return }
         let problem = other == nil ? "cannot be read" : "shows that data was lost"
         throw .invalid("the index of volume \(paths.name.id) in \(recorded) \(problem); \(advice)")
     }

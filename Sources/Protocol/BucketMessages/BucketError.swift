@@ -32,4 +32,9 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
         self.kind = kind
         self.description = description
     }
+
+    /// Returns whether a failed request may have changed a name, or may still do so.
+    package static func mayHaveChangedName(_ error: any Error) -> Bool {
+        (error as? BucketError)?.kind == .unknown
+    }
 }

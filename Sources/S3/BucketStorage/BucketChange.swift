@@ -11,6 +11,7 @@ package import Replication
 /// forwarded. So this type alone can tell whether it was acknowledged, was refused, or is unknown.
 package final class BucketChange: Sendable {
     private struct Progress {
+        /// Whether an attempt has reached this replica's disk, or may have.
         var mayHaveEffect = false
         /// Whether a repeated delete has found nothing, which another delete would also explain.
         var isAmbiguous = false
@@ -26,6 +27,7 @@ package final class BucketChange: Sendable {
     private let needsDamage: Bool
     private let progress = Mutex(Progress())
 
+    /// Creates a write of a chunk or marker, or with `nil` its delete.
     init(file id: FileID, _ bytes: ByteBuffer?) {
         self.id = id
         content = bytes.map(Self.content)
@@ -33,6 +35,7 @@ package final class BucketChange: Sendable {
         needsDamage = false
     }
 
+    /// Creates a swap of the record that has the tag `expected`; `nil` stands for no record.
     init(record key: NeedleKey, in volume: VolumeID, expected: UInt64?, new: NameRecord?) {
         id = FileID(volume: volume, key: key, cookie: RecordKey.cookie)
         content = new.map { Self.content($0.encoded) }
@@ -40,6 +43,7 @@ package final class BucketChange: Sendable {
         needsDamage = false
     }
 
+    /// Creates a delete that takes effect only while the record cannot be read.
     init(damagedRecord key: NeedleKey, in volume: VolumeID) {
         id = FileID(volume: volume, key: key, cookie: RecordKey.cookie)
         content = nil
@@ -81,24 +85,31 @@ package final class BucketChange: Sendable {
         }
     }
 
+    /// Decides, on the volume's commit thread, whether this change may replace the present file.
     private func mayReplace(_ needle: StoredNeedle?, in volume: Volume) -> Bool {
         let found = try? needle.map(NameRecord.init(stored:))?.tag
+        // A record that cannot be decoded must not pass for an absent one.
         guard let (expected, new) = tags, needle == nil || found != nil else { return false }
         let isRepeated = progress.withLock { $0.mayHaveEffect }
+        // An earlier attempt has stored the record here, or the gateway only confirms it. Either
+        // way, the other members still have to get it.
         if found == new, isRepeated || expected == new { return true }
         // After an earlier attempt, absence may mean that the record and its files were deleted.
         guard found == expected, !isRepeated || expected != nil else { return false }
-        // The commit thread checks the seal, so that no change can pass it unseen.
-        guard RecordKey.objects.contains(id.key), (try? volume.isLive(RecordKey.seal)) != false
-        else { return true }
-        progress.withLock { $0.hasMetSeal = true }
-        return false
+        guard RecordKey.objects.contains(id.key) else { return true }
+        // The commit thread checks the seal, so that no change can pass it unseen. An index that
+        // cannot be read may hide one.
+        let isSealed = (try? volume.isLive(RecordKey.seal)) ?? true
+        if isSealed { progress.withLock { $0.hasMetSeal = true } }
+        return !isSealed
     }
 
+    /// Remembers what an attempt may have done, and returns the result that replication acts on.
     private func note(_ result: Result<Void, NeedleError>) -> Result<Void, NeedleError> {
         progress.withLock { progress in
             switch result {
             case .failure(.notFound):
+                // A delete without an expected record only wants the file to be gone.
                 guard tags?.expected != nil else { return .success(()) }
                 guard progress.mayHaveEffect else {
                     return .failure(.conditionFailed(id.volume, id.key))
@@ -120,6 +131,7 @@ package final class BucketChange: Sendable {
             guard progress.isAmbiguous else { return }
             throw BucketError(.unknown, "the delete was interrupted by a change of replicas")
         }
+        // A gateway deletes its chunks after a refusal, so a record that may prevail must not get one.
         if progress.mayHaveEffect, tags?.expected != tags?.new {
             throw BucketError(.unknown, "the change was interrupted: \(error)")
         }

@@ -37,6 +37,7 @@ package final class BucketHost: Sendable {
         indexes = OrderedIndexes(environment, spawn: spawn)
     }
 
+    /// Serves a request from this server's replica, and never forwards it.
     package func perform(_ request: HostRequest, submit: @escaping Submit) async throws(BucketError)
         -> HostReply
     {
@@ -82,6 +83,7 @@ package final class BucketHost: Sendable {
             try await apply(BucketChange(damagedRecord: key, in: volume.id), to: volume, submit)
         case .list(let query):
             reply = try await indexes.list(query, in: volume)
+            // The replica may have been excluded while the listing waited for its index.
             try requireCurrent(volume)
         case .writeFile(let key, let cookie, let bytes):
             if !isKnownAsMarked(volume) || !confirmed.withLock({ $0.contains(volume.id) }) {
@@ -111,12 +113,14 @@ package final class BucketHost: Sendable {
     }
 
     private func apply(_ change: BucketChange, to volume: Volume, _ submit: Submit) async throws {
+        assert(change.isConditional == volume.kind.holdsNames, "no record changes unconditionally")
         if let reason = replicas.site.obeyed.refusal() { throw BucketError(.standby, reason) }
         try change.judge(await submit(change, volume))
     }
 
     // MARK: Names
 
+    /// Throws if the replica may lack an acknowledged change, which would show as an absent or old name.
     private func requireCurrent(_ volume: Volume) throws {
         guard
             replicas.readRule(of: volume) != .local || volume.isIncomplete
@@ -145,6 +149,7 @@ package final class BucketHost: Sendable {
         }
     }
 
+    /// Returns whether the volume has its marker, if that shows without a wait for the disk.
     private func isKnownAsMarked(_ volume: Volume) -> Bool {
         let now = environment.now
         let isKnown = marked.withLock { marked in
@@ -169,6 +174,7 @@ package final class BucketHost: Sendable {
         }
     }
 
+    /// Reads a page, and names the epoch only if it has lasted throughout, as a sweep requires.
     private func scan(
         _ keys: ClosedRange<NeedleKey>, in volume: Volume,
         _ read: @escaping @Sendable (RecordScan) throws -> HostReply
@@ -220,6 +226,7 @@ package final class BucketHost: Sendable {
             }
         }
         if let bytes { return bytes }
+        // Only a current replica can say that a chunk is lost.
         try requireCurrent(volume)
         throw BucketError(.failed, "volume \(volume.id) lacks file \(String(key, radix: 16))")
     }

@@ -10,10 +10,15 @@ extension NameTable.Row {
 
     /// Returns the row of an object or upload; the uploads of one name sort by their ids.
     init(_ needle: StoredNeedle, in volume: Volume) throws {
-        let record = try NameRecord(stored: needle)
+        try self.init(
+            NameRecord(stored: needle), key: needle.id, fingerprint: volume.fingerprint(of: needle))
+    }
+
+    /// The row's name begins with 0 for an object and 1 for an upload, which keeps the listings apart.
+    init(_ record: NameRecord, key: NeedleKey, fingerprint: UInt64) {
         var value = ByteBuffer(capacity: 80)
-        value.writeInteger(needle.id)
-        value.writeInteger(volume.fingerprint(of: needle))
+        value.writeInteger(key)
+        value.writeInteger(fingerprint)
         ListedName.Summary(record).encode(to: &value)
         self.init(
             name: record.kind == .object
@@ -35,6 +40,7 @@ extension NameTable {
         let space: [UInt8] = [query.listsUploads ? 1 : 0]
         let prefix = space + query.prefix
         let isWithinName = query.listsUploads && !query.after.isEmpty
+        // Appending a zero gives the first possible name after the marker.
         let after = space + query.after + (isWithinName ? Row.suffix(query.afterUpload) : []) + [0]
         var next: [UInt8]? = prefix.lexicographicallyPrecedes(after) ? after : prefix
         var reply = HostReply()
@@ -59,6 +65,8 @@ extension NameTable {
                 guard let common = query.commonPrefix(of: name) else {
                     return add(ListedName(Array(name), summary))
                 }
+                // The scan begins anew after all names of the common prefix, which an earlier page
+                // has listed if the marker lies within it.
                 if query.after.starts(with: common) || add(ListedName(common, nil)) {
                     next = space + common + [Row.last]
                 }

@@ -57,6 +57,7 @@ struct IndexUpdate {
         let files = Int(volume.digest?.files ?? 0)
         var sums = [UInt64](repeating: 0, count: min(files / 8, 1 << 21) | 1)
         func slice(_ key: NeedleKey) -> Int { Int(key % UInt64(sums.count)) }
+        // A slice's sum is zero if its rows and its records have the same fingerprints.
         try forEachRow { row in
             sums[slice(row.key)] &+= row.fingerprint
             return true
@@ -64,6 +65,7 @@ struct IndexUpdate {
         try forEachRecord { sums[slice($0.key)] &-= $0.fingerprint }
         let differing = sums.count { $0 != 0 }
         guard differing > 0 else { return }
+        // The slices that differ lose the rows of deleted records, and get those of all others anew.
         try forEachRow { try sums[slice($0.key)] == 0 || volume.isLive($0.key) }
         let sorter = RowSorter(
             into: table, scratchPath: scratchPath,

@@ -52,7 +52,8 @@ extension Volume {
     func isKnownToLack(_ key: NeedleKey) -> Bool {
         // The first lookup has found the index in memory, so the second does not block.
         guard case .notFound? = try? readCached(key, cookie: RecordKey.cookie) else { return false }
-        return (try? isLive(key)) == false
+        let mayExist = (try? isLive(key)) ?? true
+        return !mayExist
     }
 
     /// Returns whether a backup may write one file of a bucket; blocks.

@@ -10,6 +10,7 @@ package final class BucketCache: Sendable {
         case data(VolumeID)
     }
 
+    /// A volume with its servers, as the leader last named them.
     struct Place {
         let volume: VolumeID
         let servers: [String]
@@ -65,6 +66,7 @@ package final class BucketCache: Sendable {
         state.withLock { $0.silent[server] = now + Self.silenceTime }
     }
 
+    /// Returns the servers with the silent ones last, so that not every request waits for a dead one.
     func ordered(_ servers: [String], now: Duration) -> [String] {
         state.withLock { state in
             guard !state.silent.isEmpty else { return servers }
@@ -97,6 +99,7 @@ package final class BucketCache: Sendable {
         return nil
     }
 
+    /// Keeps the ids that are left of an assign for the next small files of a bucket.
     func keepIDs(from first: FileID, count: UInt64, for names: VolumeID, now: Duration) {
         state.withLock { state in
             if state.spareIDs.count >= Self.entryLimit { state.spareIDs = [:] }

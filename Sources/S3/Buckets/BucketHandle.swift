@@ -39,6 +39,9 @@ package final class BucketHandle: Sendable {
     }
 
     /// Has a member of the names volume, or of a `data` volume, serve a request.
+    ///
+    /// Each round tries the known servers, and then asks the leader whether the volume has moved.
+    /// An unknown outcome ends the call at once, because a second attempt could apply a change twice.
     @discardableResult
     func call(_ operation: HostRequest.Operation, data: VolumeID? = nil) async throws(BucketError)
         -> HostReply
@@ -69,6 +72,7 @@ package final class BucketHandle: Sendable {
                 errors.first { $0.kind == .unavailable } ?? errors.first
                 ?? BucketError(
                     .unavailable, "no server has volume \(place.volume): see `weed status`")
+            // Damage and full disks do not pass by waiting, so only other servers are worth a try.
             guard error.kind == .unavailable || place.servers != tried else { throw error }
             try await retries.pause(after: error)
         }
@@ -78,6 +82,7 @@ package final class BucketHandle: Sendable {
     func send(_ operation: HostRequest.Operation, in volume: VolumeID, to server: String)
         async throws(BucketError) -> HostReply
     {
+        // The clock is read just before a record leaves, so that no retry can outlast a sweep's wait.
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
         do {
             return try await environment.send(
@@ -99,6 +104,7 @@ package final class BucketHandle: Sendable {
             "the request has taken over \(limit.components.seconds) s: upload smaller parts")
     }
 
+    /// Returns the cached servers at once, and has them checked in the background when that is due.
     private func place(of subject: BucketCache.Subject) async throws(BucketError)
         -> BucketCache.Place
     {
@@ -109,6 +115,7 @@ package final class BucketHandle: Sendable {
         return place
     }
 
+    /// Asks the leader for the servers; with `isPatient`, it also waits for an election.
     private func lookUp(_ subject: BucketCache.Subject, isPatient: Bool = false)
         async throws(BucketError)
         -> BucketCache.Place

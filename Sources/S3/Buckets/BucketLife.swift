@@ -2,6 +2,9 @@ import BucketMessages
 package import Model
 
 /// Creates and deletes a bucket.
+///
+/// The leader creates and deletes the volumes. The *descriptor* record says that a creation has
+/// finished, and the *seal* record that a deletion has begun.
 package struct BucketLife {
     private let bucket: BucketHandle
 
@@ -10,6 +13,7 @@ package struct BucketLife {
     private var environment: any BucketEnvironment { bucket.environment }
     private var records: Records { bucket.records }
 
+    /// Returns the names of the cluster's buckets.
     package static func all(_ environment: any BucketEnvironment) async throws -> [BucketName] {
         try await environment.askPatiently(LeaderRequest(.list)).buckets.compactMap {
             BucketName($0)
@@ -57,19 +61,23 @@ package struct BucketLife {
         let reply = try await environment.askPatiently(LeaderRequest(.create, bucket.name))
         bucket.cache.note(reply, for: .names(bucket.name), now: environment.now)
         try await ensure(.descriptor, at: RecordKey.descriptor)
+        // The name may still belong to a sealed bucket, after whose end a new one is needed.
         guard try await finishDeletion() else { return }
         try await BucketLife(BucketHandle(bucket.name, environment, bucket.cache)).create()
     }
 
+    /// Stores a record unless the key has one, which all members then confirm instead.
     private func ensure(_ kind: NameRecord.Kind, at key: NeedleKey) async throws {
         try await records.update(key, seen: records.read(key)) { $0 ?? environment.newRecord(kind) }
     }
 
     /// Deletes the bucket with its unfinished uploads, unless it has an object.
     package func delete() async throws {
+        // The servers refuse everything else in a bucket whose creation was interrupted.
         if try await records.read(RecordKey.descriptor) == nil {
             try await ensure(.descriptor, at: RecordKey.descriptor)
         }
+        // A seal holds up all puts, so a bucket that visibly has objects gets none.
         if try await firstObject() == nil {
             try await ensure(.seal, at: RecordKey.seal)
             if try await finishDeletion() { return }
@@ -91,14 +99,17 @@ package struct BucketLife {
     /// No object changes under the seal, so every gateway that meets it comes to the same result.
     func finishDeletion() async throws -> Bool {
         while let seal = try await records.read(RecordKey.seal) {
+            // The seal must be on all members before the scan, or a put could come after it.
             guard try await records.swap(RecordKey.seal, from: seal, to: seal) else { continue }
             if let (key, object) = try await firstObject() {
+                // The object is confirmed, so that no other gateway finds the bucket empty under this seal.
                 guard try await records.swap(key, from: object, to: object) else {
                     throw BucketError(
                         .unavailable, "bucket \(bucket.name) is being changed and deleted")
                 }
                 try await records.swap(RecordKey.seal, from: seal, to: nil)
             } else if try await records.swap(RecordKey.seal, from: seal, to: seal) {
+                // The same seal has stood throughout the scan, so the bucket is empty for good.
                 do {
                     _ = try await environment.askPatiently(
                         LeaderRequest(.delete, bucket.name, volume: bucket.id))

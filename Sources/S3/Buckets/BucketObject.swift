@@ -4,7 +4,10 @@ import Model
 /// Throws unless a request may change the object that a name has, or its lack of one.
 package typealias ObjectCondition = (NameRecord?) throws -> Void
 
-/// The operations on one name in a bucket.
+/// The operations on one object key, which this module calls a *name*.
+///
+/// The object's record says which chunks hold its bytes. Chunks never change, so every change of an
+/// object takes effect in one step, when its record is swapped; see `docs/design/buckets.md`.
 package struct BucketObject: Sendable {
     /// The most times that a get starts again, because its version was replaced and vacuumed.
     private static let readAttempts = 3
@@ -21,15 +24,18 @@ package struct BucketObject: Sendable {
 
     package static let absence = BucketError(.noObject, "there is no object of this name")
 
-    /// Like ``head()``, but returns `nil` if there is no such object.
+    /// Returns the object's record, or `nil` if there is no such object.
     package func find() async throws -> NameRecord? {
-        try await bucket.records.read(key).flatMap { $0.name == name ? $0 : nil }
+        // The key is a hash, so its record may be that of another name.
+        guard let record = try await bucket.records.read(key), record.name == name else {
+            return nil
+        }
+        return record
     }
 
+    /// Like ``find()``, but throws ``absence`` if there is no such object.
     package func head() async throws -> NameRecord {
-        guard let record = try await bucket.records.read(key), record.name == name else {
-            throw Self.absence
-        }
+        guard let record = try await find() else { throw Self.absence }
         return record
     }
 
@@ -37,33 +43,50 @@ package struct BucketObject: Sendable {
     package func get(pieceLimit: UInt64 = .max, _ select: (NameRecord) throws -> Range<UInt64>)
         async throws -> ObjectReader
     {
+        // 1. The record fixes the version. A put that replaces it meanwhile deletes its chunks,
+        // but the servers serve deleted chunks until a vacuum.
         var record = try await head()
-        for _ in 1..<Self.readAttempts {
+        var attemptsLeft = Self.readAttempts
+        while true {
+            // 2. The caller checks its conditions against that version.
+            let range = try select(record)
             do {
-                return try await ObjectReader(
-                    select(record), of: record, in: bucket, pieceLimit: pieceLimit)
+                // 3. The reader fetches the first chunk, while a failure can still be a status.
+                return try await ObjectReader(range, of: record, in: bucket, pieceLimit: pieceLimit)
             } catch let error as BucketError where error.kind == .failed {
-                guard exchange(&record, with: try await head()).tag != record.tag else {
-                    throw error
-                }
+                // 4. A put and a vacuum may have come between steps 1 and 3. Only if the name
+                // still has the same record is its data really missing.
+                attemptsLeft -= 1
+                guard attemptsLeft > 0 else { throw error }
+                let current = try await head()
+                guard current.tag != record.tag else { throw error }
+                record = current
             }
         }
-        return try await ObjectReader(
-            select(record), of: record, in: bucket, pieceLimit: pieceLimit)
     }
 
+    /// Stores a new version of the object, and returns its record.
     package func put(
         _ source: any ObjectSource, headers: [ObjectHeader], if condition: ObjectCondition
     )
         async throws -> NameRecord
     {
-        let seen = try await check(condition)
-        return try await ChunkWriter.store(source, as: .object, in: bucket) { record in
-            var record = record
+        // 1. A condition that fails already spares the client the upload.
+        let seen = try await confirmCondition(condition)
+        var writer = ChunkWriter(bucket)
+        do {
+            // 2. The chunks go under new ids, to which nothing refers yet.
+            var record = try await writer.write(source, as: .object)
             record.name = name
             record.headers += headers
-            try await replace(seen, if: condition) { _ in record }
+            // 3. The swap of the record is the commit point. It checks the condition again, because
+            // another put may have come since step 1. The old chunks are then deleted.
+            try await replace(seen, with: record, if: condition)
             return record
+        } catch {
+            // 4. The new chunks go, unless step 3 may have taken effect after all.
+            writer.abandon(after: error)
+            throw error
         }
     }
 
@@ -85,18 +108,31 @@ package struct BucketObject: Sendable {
         return new
     }
 
+    /// Deletes the object, if there is one.
     package func delete(if condition: ObjectCondition) async throws {
-        try await replace(bucket.records.read(key), if: condition) { _ in nil }
+        try await replace(bucket.records.read(key), with: nil, if: condition)
     }
 
-    /// Reads the record, and throws if the condition fails already, before any data is stored.
-    func check(_ condition: ObjectCondition) async throws -> NameRecord? {
+    /// Returns the record if the condition holds, and otherwise throws before any data is stored.
+    ///
+    /// A failure has to be confirmed by all members, which is a write; see ``Records/update(_:seen:_:)``.
+    func confirmCondition(_ condition: ObjectCondition) async throws -> NameRecord? {
         let seen = try await bucket.records.read(key)
         if (try? condition(seen)) != nil { return seen }
         return try await replace(seen, if: condition) { $0 }
     }
 
+    /// Puts a record, or none, in place of any version that meets the condition.
+    func replace(_ seen: NameRecord?, with new: NameRecord?, if condition: ObjectCondition)
+        async throws
+    {
+        try await replace(seen, if: condition) { _ in new }
+    }
+
     /// Changes the record, and deletes the chunks that only the old one had.
+    ///
+    /// `seen` is only a guess that saves a read. If another request has changed the name since,
+    /// `condition` and `make` are asked again about its present record.
     @discardableResult
     func replace(
         _ seen: NameRecord?, if condition: ObjectCondition,
@@ -112,6 +148,8 @@ package struct BucketObject: Sendable {
             try condition(old)
             return try make(old)
         }
+        assert(new == nil || new?.name == name, "a request changes only its own name")
+        // Exactly one request has replaced `old`, so no other one deletes or keeps its chunks.
         bucket.free(old?.extents ?? [], except: new?.extents ?? [])
         return new
     }

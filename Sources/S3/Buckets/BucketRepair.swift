@@ -124,6 +124,7 @@ package struct BucketRepair: Sendable {
             ).dataVolumes)
     }
 
+    /// Returns the records that have a chunk which is deleted, absent or known to be damaged.
     private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
         var wanted: [VolumeID: [NeedleKey]] = [:]
         for extent in records.lazy.flatMap(\.extents) {
@@ -136,9 +137,12 @@ package struct BucketRepair: Sendable {
                     try await bucket.call(.findMissing(Array(batch)), data: volume).keys)
             }
         }
-        return records.filter {
-            $0.extents.contains { missing[$0.first.volume]?.isDisjoint(with: $0.keys) != true }
+        func lacksFiles(_ extent: Extent) -> Bool {
+            // The catalog no longer has a volume that was not asked.
+            guard let absent = missing[extent.first.volume] else { return true }
+            return !absent.isDisjoint(with: extent.keys)
         }
+        return records.filter { $0.extents.contains(where: lacksFiles) }
     }
 
     /// Stores each object anew, unless its name no longer has the `current` record.
@@ -172,6 +176,7 @@ package struct BucketRepair: Sendable {
             ? try await canRead(record, from: nil) : false
         let source = isInCluster ? nil : saved
         let hasData = source == nil ? isInCluster : try await canRead(record, from: source)
+        // A client that has replaced the object has also deleted its chunks, which is no loss.
         guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
         guard hasData || removesLost else { return .lost }
         if isDryRun { return hasData ? .restored : .removed }

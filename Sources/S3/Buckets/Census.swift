@@ -2,11 +2,15 @@ import BucketMessages
 import Model
 
 /// Finds the files of a bucket to which no record refers, and checks that every object has its files.
+///
+/// The census lists files first, and then reads the records. A file that is stored in between is in no
+/// list, and so cannot seem unused. To bound its memory, it takes the files in batches.
 struct Census {
     /// The live files in a range of one volume's keys.
     private struct Files {
         var range: Range<NeedleKey>
         var keys: [NeedleKey] = []
+        /// Whether a record refers to the file at the same place in ``keys``.
         var isUsed: [Bool] = []
 
         /// Marks a file as used, and returns `false` if it should be in the list, but is not.
@@ -38,7 +42,7 @@ struct Census {
     /// Takes the census; `isDoomed` names the parts whose records are going to be removed.
     init(of bucket: BucketHandle, isDoomed: (NeedleKey) -> Bool = { _ in false }) async throws {
         self.bucket = bucket
-        volumes = Set(try await bucket.survey())
+        volumes = Set(try await bucket.requireHealthy())
         var counted = 0
         for volume in volumes.sorted() {
             var next = NeedleKey?(0)
@@ -58,14 +62,15 @@ struct Census {
         try await countBatch(isDoomed)
     }
 
+    /// Reads all records, marks the files of the batch that they use, and notes the others.
     private mutating func countBatch(_ isDoomed: (NeedleKey) -> Bool) async throws {
+        // A record that only one member has may still prevail, so its files count as used.
         try await bucket.records.scanAllMembers(RecordKey.uploadsAndObjects) { page in
             for (key, record) in page where record.kind == .object || !isDoomed(key) {
                 for extent in record.allExtents {
                     let volume = extent.first.volume
-                    let unlisted = extent.keys.filter {
-                        !(batch[volume]?.use($0) ?? volumes.contains(volume))
-                    }
+                    let unlisted = extent.keys.filter { !use($0, in: volume) }
+                    // The parts of an ended upload lose their files before their records.
                     guard record.kind == .object, !unlisted.isEmpty else { continue }
                     try await require(unlisted, in: volume, of: record, at: key)
                 }
@@ -79,6 +84,12 @@ struct Census {
         }
     }
 
+    /// Marks a file as used, and returns `false` if it seems not to exist.
+    private mutating func use(_ key: NeedleKey, in volume: VolumeID) -> Bool {
+        // Another batch judges the files of a known volume that this one lacks.
+        batch[volume]?.use(key) ?? volumes.contains(volume)
+    }
+
     /// Throws unless files that were not listed have been written since, or their object has been replaced.
     private func require(
         _ files: [NeedleKey], in volume: VolumeID, of record: NameRecord, at key: NeedleKey
@@ -86,9 +97,9 @@ struct Census {
         async throws
     {
         // No server can answer for a volume that was deleted or forgotten.
-        if try await volumes.contains(volume) ? true : bucket.survey().contains(volume),
-            try await bucket.call(.findMissing(files), data: volume).keys.isEmpty
-        {
+        var hasVolume = volumes.contains(volume)
+        if !hasVolume { hasVolume = try await bucket.requireHealthy().contains(volume) }
+        if hasVolume, try await bucket.call(.findMissing(files), data: volume).keys.isEmpty {
             return
         }
         guard try await bucket.records.read(key)?.tag == record.tag else { return }
@@ -102,8 +113,9 @@ struct Census {
 }
 
 extension BucketHandle {
-    /// Returns the data volumes, or throws unless the bucket is healthy.
-    func survey() async throws -> [VolumeID] {
+    /// Throws if names may be missing, as while a volume lacks a replica, and returns the data volumes.
+    @discardableResult
+    func requireHealthy() async throws -> [VolumeID] {
         try await environment.askPatiently(LeaderRequest(.survey, name, volume: id)).dataVolumes
     }
 }

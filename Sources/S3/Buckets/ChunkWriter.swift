@@ -14,6 +14,8 @@ package protocol ObjectSource: AnyObject {
 }
 
 /// Stores an object's bytes as chunks, and goes on in another volume if one fails.
+///
+/// A writer serves one object or part, and remembers its chunks so that it can delete them again.
 struct ChunkWriter {
     /// The most chunks in an extent, by which an upload can exceed the size limit of a volume.
     private static let extentChunks: UInt64 = 64
@@ -26,61 +28,64 @@ struct ChunkWriter {
     /// The number of ids that are left after the last extent.
     private var spareIDs: UInt64 = 0
 
-    private init(_ bucket: BucketHandle) { self.bucket = bucket }
+    init(_ bucket: BucketHandle) { self.bucket = bucket }
 
     private var chunkSize: UInt64 { 1 << UInt64(bucket.cache.settings.chunkBits) }
 
-    /// Stores the bytes, and has `install` make their record known.
+    /// Deletes the chunks of a request that has failed, unless their record may have been installed.
     ///
-    /// After a failure the chunks are deleted, unless the record may have been installed.
-    static func store(
-        _ source: any ObjectSource, as kind: NameRecord.Kind, in bucket: BucketHandle,
-        install: (NameRecord) async throws -> NameRecord
-    ) async throws -> NameRecord {
-        var writer = ChunkWriter(bucket)
-        do {
-            return try await install(writer.write(source, as: kind))
-        } catch {
-            if (error as? BucketError)?.kind != .unknown { bucket.free(writer.extents) }
-            throw error
-        }
+    /// In that case only a sweep can tell later whether a name refers to them (invariant 5).
+    func abandon(after error: any Error) {
+        if !BucketError.mayHaveChangedName(error) { bucket.free(extents) }
     }
 
     /// Stores an object's bytes anew, even from deleted chunks, and has its record replace `current`.
     ///
     /// New ids are out of reach of the deletes that may still be under way for the old ones.
+    /// Returns `false` if a client has changed the name meanwhile.
     static func rewrite(
         _ old: NameRecord, from saved: SavedChunks?, replacing current: NameRecord?,
         in bucket: BucketHandle
     ) async throws -> Bool {
         var new = old
         new.tag = bucket.environment.random()
-        new.extents = []
-        var unused: [Extent] = []
-        defer { bucket.free(unused) }
-        var start: UInt64 = 0
-        for (part, extents) in Dictionary(grouping: old.extents, by: \.part).sorted(by: {
-            $0.key < $1.key
-        }) {
-            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
-            start = range.upperBound
-            for var extent in try await store(
-                ObjectReader(range, of: old, in: bucket, from: saved), as: .part, in: bucket,
-                install: { $0 }
-            ).extents {
-                extent.part = part
-                unused.append(extent)
-            }
-        }
-        new.extents = exchange(&unused, with: [])
+        new.extents = try await copyChunks(of: old, from: saved, in: bucket)
+        assert(new.size == old.size, "a rewritten object has all its bytes")
         if current != nil, let tag = new.repairTag { new.tag = tag }
         let isInstalled = try await bucket.records.swap(
             RecordKey.object(old.name), from: current, to: new)
-        unused = isInstalled ? current?.extents ?? [] : new.extents
+        bucket.free(isInstalled ? current?.extents ?? [] : new.extents)
         return isInstalled
     }
 
-    private mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
+    /// Copies an object part by part, so that a get by part number still finds the same bytes.
+    private static func copyChunks(
+        of record: NameRecord, from saved: SavedChunks?, in bucket: BucketHandle
+    ) async throws -> [Extent] {
+        let parts = Dictionary(grouping: record.extents, by: \.part).sorted { $0.key < $1.key }
+        var copies: [Extent] = []
+        var start: UInt64 = 0
+        for (part, extents) in parts {
+            let range = start..<extents.reduce(start) { $0 + UInt64($1.size) }
+            start = range.upperBound
+            var writer = ChunkWriter(bucket)
+            do {
+                let reader = try await ObjectReader(range, of: record, in: bucket, from: saved)
+                for var extent in try await writer.write(reader, as: .part).extents {
+                    extent.part = part
+                    copies.append(extent)
+                }
+            } catch {
+                writer.abandon(after: error)
+                bucket.free(copies)
+                throw error
+            }
+        }
+        return copies
+    }
+
+    /// Stores the bytes, and returns a record of them, which the caller has to install or abandon.
+    mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
         -> NameRecord
     {
         let digest = RunningDigest(.md5)
@@ -96,6 +101,7 @@ struct ChunkWriter {
             try await append(chunk, of: left)
             left -= chunkSize
         }
+        // The last chunk waits for the verification, so a small body that is wrong stores nothing.
         let md5 = digest.finish()
         let checksums = try await source.verify(md5: md5)
         let rest = UInt64(last.readableBytes)
@@ -125,7 +131,8 @@ struct ChunkWriter {
                 return
             } catch {
                 guard error.kind != .standby else { throw error }
-                // The failed write may have reached a disk.
+                // The failed write may have reached a disk, or may still do so. Its id is therefore
+                // deleted and never used again, and the chunk goes into a new extent.
                 var failed = Extent(first: id, chunkBits: 0)
                 failed.size = 1
                 bucket.free([failed])
@@ -136,6 +143,7 @@ struct ChunkWriter {
         }
     }
 
+    /// Gets the ids for the next extent of an object that has `size` bytes left.
     private mutating func beginExtent(for size: UInt64) async throws {
         let cache = bucket.cache
         let environment = bucket.environment
@@ -160,6 +168,8 @@ struct ChunkWriter {
 
 extension BucketHandle {
     /// Deletes, in the background, chunks to which no record refers or can come to refer.
+    ///
+    /// A failure only wastes space until the next sweep, so a volume that does not answer is skipped.
     func free(_ extents: [Extent], except kept: [Extent] = []) {
         guard !extents.isEmpty else { return }
         let kept = Set(kept.map(\.first))

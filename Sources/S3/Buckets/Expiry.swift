@@ -19,6 +19,8 @@ package struct Expiry: Sendable {
     }
 
     /// Removes what was due at the Unix second `time`, while the bucket has this `version` of its rules.
+    ///
+    /// The postponed entries seemed due, but were not removed.
     package func apply(to bucket: BucketHandle, at time: UInt64, version: UInt64) async throws -> (
         removed: Int, postponed: Int
     ) {
@@ -30,6 +32,7 @@ package struct Expiry: Sendable {
                 ($0.summary?.modified ?? .max) / 1000 + UInt64(seconds) <= time
             }
             for batch in due.batches(of: Self.window) {
+                // A pass can take hours, and an owner who removes a wrong rule expects it to stop.
                 guard try await BucketConfiguration(of: bucket).version == version else {
                     return counts
                 }
@@ -46,6 +49,7 @@ package struct Expiry: Sendable {
         }
     }
 
+    /// Returns `false` if a server does not confirm the entry's age, or a client has changed it.
     private func remove(_ entry: ListedName, from bucket: BucketHandle) async throws -> Bool {
         let object = BucketObject(entry.name, in: bucket)
         let upload = entry.summary?.upload

@@ -3,8 +3,14 @@ import Digests
 import Model
 
 /// The operations on one multipart upload.
+///
+/// The upload has a record, and each part has one under the keys that follow it. A completion and an
+/// abort both have to swap the upload's *open* record, so only one of them gets the parts' chunks.
 package struct MultipartUpload: Sendable {
     package typealias Part = (number: Int, record: NameRecord)
+
+    /// Makes an object's headers of the upload's headers and the parts, and may refuse the parts.
+    package typealias HeaderChoice = ([ObjectHeader], [NameRecord]) throws -> [ObjectHeader]
 
     package static let partNumbers = 1...10_000
     private static let objectLimit: UInt64 = 5 << 40
@@ -26,6 +32,7 @@ package struct MultipartUpload: Sendable {
 
     private var bucket: BucketHandle { object.bucket }
 
+    /// Opens an upload; it draws another id if the key of the first is taken.
     package static func begin(_ object: BucketObject, headers: [ObjectHeader]) async throws
         -> MultipartUpload
     {
@@ -64,16 +71,20 @@ package struct MultipartUpload: Sendable {
     package func put(part number: Int, _ source: any ObjectSource) async throws -> NameRecord {
         precondition(Self.partNumbers.contains(number), "the part's key lies in its upload's range")
         _ = try requireOpen(await bucket.records.read(key))
-        return try await ChunkWriter.store(source, as: .part, in: bucket) { record in
+        var writer = ChunkWriter(bucket)
+        do {
+            var record = try await writer.write(source, as: .part)
+            record.upload = id
             // A client aborts while its parts are under way, which would leave them to the sweep.
             _ = try requireOpen(await bucket.records.read(key))
-            var record = record
-            record.upload = id
             try await bucket.records.update(key + NeedleKey(number), seen: nil) { old in
                 record.replaced = old?.allExtents ?? []
                 return record
             }
             return record
+        } catch {
+            writer.abandon(after: error)
+            throw error
         }
     }
 
@@ -94,33 +105,37 @@ package struct MultipartUpload: Sendable {
     }
 
     /// Makes an object of the parts with these ascending numbers, each of which `isWanted` must accept.
-    ///
-    /// `headers` makes the object's headers of the upload's, and may refuse the parts.
     package func complete(
-        _ numbers: [Int], isWanted: (Part) -> Bool,
-        headers: ([ObjectHeader], [NameRecord]) throws -> [ObjectHeader] = { headers, _ in headers
-        }, if condition: ObjectCondition
+        _ numbers: [Int], isWanted: (Part) -> Bool, headers: HeaderChoice = { stored, _ in stored },
+        if condition: ObjectCondition
     )
         async throws -> NameRecord
     {
+        // 1. An upload that is not open may have been completed by a request whose response was lost.
         let upload = try await bucket.records.read(key)
         guard let open = try? requireOpen(upload) else { return try await earlierResult() }
+        // 2. The object's record takes over the chunks of the parts, so no byte is copied. A part
+        // that is uploaded again from now on keeps these chunks.
         let wanted = Set(numbers)
         let parts = try await storedParts().filter { wanted.contains($0.number) && isWanted($0) }
         var record = try assemble(numbers, from: parts)
         record.headers = try headers(open.headers, parts.map(\.record))
-        let seen = try await object.check(condition)
-        // An abort would delete the chunks, so the upload must be closed before the object has them.
+        // 3. Up to here, a refusal leaves the upload open, so that the client can try again.
+        let seen = try await object.confirmCondition(condition)
+        // 4. An abort would delete the chunks, so the upload must be closed before the object has them.
         let closed = newRecord(.closedUpload)
         guard try await bucket.records.swap(key, from: open, to: closed) else {
             return try await earlierResult()
         }
+        // 5. The swap of the object's record is the commit point. If its outcome is unknown, the
+        // chunks have to stay, and a sweep decides.
         do {
-            try await object.replace(seen, if: condition) { _ in record }
+            try await object.replace(seen, with: record, if: condition)
         } catch {
-            if (error as? BucketError)?.kind != .unknown { cleanUp(closed, keeping: []) }
+            if !BucketError.mayHaveChangedName(error) { cleanUp(closed, keeping: []) }
             throw error
         }
+        // 6. The records of the upload go, with the chunks that the object does not use.
         cleanUp(closed, keeping: record.extents)
         return record
     }
@@ -128,12 +143,14 @@ package struct MultipartUpload: Sendable {
     /// Returns the object that an earlier completion has made, so that a repeated one succeeds.
     private func earlierResult() async throws -> NameRecord {
         let seen = try await bucket.records.read(object.key)
+        // One member may show a record that is then undone, so a swap with itself confirms it.
         guard let seen, seen.upload == id,
             try await bucket.records.swap(object.key, from: seen, to: seen)
         else { throw Self.absence }
         return seen
     }
 
+    /// Returns the record of an object that consists of these parts, or throws why S3 allows none.
     private func assemble(_ numbers: [Int], from parts: [Part]) throws -> NameRecord {
         let byNumber = Dictionary(uniqueKeysWithValues: parts.map { ($0.number, $0.record) })
         let leastSize = bucket.cache.settings.leastPart
@@ -163,6 +180,7 @@ package struct MultipartUpload: Sendable {
         return record
     }
 
+    /// Ends an open upload, and deletes its parts in the background.
     package func abort() async throws {
         try await bucket.records.update(key, seen: bucket.records.read(key)) {
             _ = try requireOpen($0)
@@ -172,7 +190,10 @@ package struct MultipartUpload: Sendable {
     }
 
     /// Deletes what is left of an upload that this request has ended.
+    ///
+    /// Whatever an interruption leaves belongs to an ended upload, which the next sweep removes.
     private func cleanUp(_ closed: NameRecord?, keeping used: [Extent]) {
+        assert(closed?.kind != .openUpload, "the parts of an open upload stay")
         bucket.cache.cleanUp(in: bucket.environment) {
             let parts = try await storedParts()
             // A takeover or a restore can revive an upload whose chunks an object has already.

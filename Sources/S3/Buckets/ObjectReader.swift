@@ -10,12 +10,15 @@ package final class ObjectReader: ObjectSource {
     package let record: NameRecord
     package let range: Range<UInt64>
     private let bucket: BucketHandle
+    /// The most bytes that are fetched at once, which is less than a chunk while memory is short.
     private let pieceLimit: UInt64
     private let saved: SavedChunks?
     private var extents: ArraySlice<Extent>
     /// Where the next read begins, from the start of the first of ``extents``.
     private var offset: UInt64
+    /// The number of bytes in the range that no server has sent yet.
     private var unfetched: UInt64
+    /// The bytes that have arrived, and that the caller has not taken yet.
     private var fetched = ByteBuffer()
 
     /// Fetches the first chunk, so that most failures come before the response has begun.
@@ -49,7 +52,10 @@ package final class ObjectReader: ObjectSource {
         while let first = extents.first, offset >= first.size {
             offset -= UInt64(extents.removeFirst().size)
         }
-        guard unfetched > 0, let extent = extents.first else { return nil }
+        guard unfetched > 0 else { return nil }
+        guard let extent = extents.first else {
+            preconditionFailure("a get returns its whole range, or an error")
+        }
         let (chunk, start) = offset.quotientAndRemainder(dividingBy: extent.chunkSize)
         let count = min(
             unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset)
@@ -75,6 +81,8 @@ package final class ObjectReader: ObjectSource {
         return bytes
     }
 
+    // MARK: As the source of a copy
+
     package func read(_ count: Int) async throws -> ByteBuffer {
         var bytes = ByteBuffer()
         while bytes.readableBytes < count, let piece = try await next() {
@@ -87,6 +95,7 @@ package final class ObjectReader: ObjectSource {
         return bytes
     }
 
+    /// Compares a whole object with its ETag, which is no digest of the bytes after a multipart upload.
     package func verify(md5: [UInt8]) throws -> [ObjectHeader] {
         guard length < record.size || record.etag.parts > 0 || record.etag.md5 == md5 else {
             throw BucketError(.failed, "the source of the copy does not match its ETag")

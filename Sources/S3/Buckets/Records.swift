@@ -2,6 +2,8 @@ import BucketMessages
 import Model
 
 /// Reads and changes the records in a bucket's names volume.
+///
+/// A read asks one *member*, which is a current replica. A change succeeds only once all members have it.
 struct Records {
     typealias Page = [(key: NeedleKey, record: NameRecord)]
 
@@ -13,8 +15,14 @@ struct Records {
     }
 
     /// Replaces exactly `old`, or returns `false` without any effect.
+    ///
+    /// Swapping a record with itself changes nothing, but proves that all members have it.
     @discardableResult
     func swap(_ key: NeedleKey, from old: NameRecord?, to new: NameRecord?) async throws -> Bool {
+        if let new, new.tag != old?.tag {
+            assert(RecordKey.admits(new.kind, at: key), "a scan in key order meets parts first")
+            assert(new.kind != .openUpload || old == nil, "an upload never opens again")
+        }
         guard (new?.allExtents.count ?? 0) <= NameRecord.extentLimit else {
             throw BucketError(.tooLarge, "the data is in too many pieces: begin a new upload")
         }
@@ -22,6 +30,7 @@ struct Records {
             try await bucket.call(.change(key, expected: old?.tag, new: new))
             return true
         } catch {
+            // The gateway that sealed the bucket may have died, so this one finishes its work.
             if error.kind == .sealed, try await BucketLife(bucket).finishDeletion() {
                 throw bucket.absence
             }
@@ -78,6 +87,7 @@ struct Records {
                 page += reply.page.filter { !known.contains($0.record.tag) }
                 page.sort { $0.key < $1.key }
             }
+            // The members' pages end at different keys, and the rest comes with the next round.
             if let next { page.removeAll { $0.key >= next } }
             guard try await visit(page) else { return }
         }
@@ -95,6 +105,9 @@ struct Records {
         }
     }
 
+    /// Returns the replies of all members of one epoch.
+    ///
+    /// If the epoch changed between two replies, a replica that was not asked could have a change.
     private func askAllMembers(_ scan: HostRequest.Operation) async throws -> [HostReply] {
         var retries = Retries(bucket.environment)
         while true {

@@ -6,12 +6,14 @@ import Model
 ///
 /// A file may only seem unused, because its request is still running. So a sweep notes such files,
 /// waits until those requests must have ended, and looks again. Two sweeps at once are harmless.
+/// The initializer takes steps 1 and 2, and ``finish(isForced:)`` the others.
 package struct Sweep: Sendable {
     /// The number of unused files up to which no loss of names is suspected.
     private static let harmlessCount = 100
     private static let deleteBatch = 1024
 
     package let bucket: BucketHandle
+    /// The files that seemed unused before the wait.
     private let census: Census
     /// The keys of the uploads that were closed or absent on all members, but had records.
     private let ended: Set<NeedleKey>
@@ -24,14 +26,18 @@ package struct Sweep: Sendable {
     /// Notes what seems unused, and changes nothing.
     package init(_ bucket: BucketHandle) async throws {
         self.bucket = bucket
-        // A look can pass an upload's key just before the upload begins, and then meet its parts.
-        let ended = try await Self.endedUploads(in: bucket).intersection(
-            Self.endedUploads(in: bucket))
+        // 1. The ended uploads are noted. A scan is no snapshot: it can pass an upload's key just
+        // before the upload begins, and then meet its parts. A second scan sees that upload's record.
+        let first = try await Self.endedUploads(in: bucket)
+        let second = try await Self.endedUploads(in: bucket)
+        let ended = first.intersection(second)
         self.ended = ended
+        // 2. The files are noted to which no object and no part of an open upload refers.
         census = try await Census(of: bucket) { ended.contains(RecordKey.upload(ofPart: $0)) }
         notedAt = bucket.environment.now
     }
 
+    /// Returns the keys of the uploads that have records, but are open on no member.
     private static func endedUploads(in bucket: BucketHandle) async throws -> Set<NeedleKey> {
         var all = Set<NeedleKey>()
         var open = Set<NeedleKey>()
@@ -47,22 +53,39 @@ package struct Sweep: Sendable {
     ///
     /// Unless `isForced`, this throws if over a hundredth of the files are unused, as after a loss of names.
     package func finish(isForced: Bool) async throws -> Int {
-        var count = 0
-        if hasFindings {
-            let environment = bucket.environment
-            try await environment.sleep(
-                max(.zero, notedAt + bucket.cache.settings.sweepWait - environment.now))
-            _ = try await bucket.survey()
-            try await removeEndedUploads()
-            count = try await deleteFiles(isForced: isForced)
+        guard hasFindings else {
+            try await noteEnd()
+            return 0
         }
+        // 3. The wait outlasts every request that could still install a record for a noted file.
+        let environment = bucket.environment
+        let due = notedAt + bucket.cache.settings.sweepWait
+        try await environment.sleep(max(.zero, due - environment.now))
+        // 4. The ended uploads lose their records, through which their parts would count as used.
+        try await bucket.requireHealthy()
+        try await removeEndedUploads()
+        // 5. A second census drops the noted files that have got a name meanwhile.
+        let doomed = try await stillUnused(isForced: isForced)
+        // 6. The census can take long, and a replica that was lost during it may have had names.
+        try await bucket.requireHealthy()
+        for (volume, keys) in doomed {
+            assert(!keys.contains(BucketName.markerKey), "a sweep deletes only chunks")
+            for batch in keys.batches(of: Self.deleteBatch) {
+                try await bucket.call(.deleteFiles(Array(batch), cookie: nil), data: volume)
+            }
+        }
+        try await noteEnd()
+        return doomed.reduce(0) { $0 + $1.keys.count }
+    }
+
+    /// Stores the time of this sweep, which also clears the finding that has stopped an earlier one.
+    private func noteEnd() async throws {
         let finished = bucket.environment.newRecord(.finishedSweep)
         // The time only schedules the next sweep, so neither a failed read nor a full disk fails this one.
         let last: NameRecord?
-        do { last = try await bucket.records.read(RecordKey.sweep) } catch { return count }
+        do { last = try await bucket.records.read(RecordKey.sweep) } catch { return }
         if SweepRecord.finding(in: last) == .dataMissing { try await requireCheck() }
         _ = try? await bucket.records.swap(RecordKey.sweep, from: last, to: finished)
-        return count
     }
 
     /// Throws unless a check passes, which also sees the losses that a census does not.
@@ -87,7 +110,6 @@ package struct Sweep: Sendable {
 
     private func removeEndedUploads() async throws {
         try await bucket.records.scanAllMembers(RecordKey.uploads) { page in
-
             for (key, record) in page where ended.contains(RecordKey.upload(ofPart: key)) {
                 try await bucket.records.swap(key, from: record, to: nil)
             }
@@ -95,7 +117,9 @@ package struct Sweep: Sendable {
         }
     }
 
-    private func deleteFiles(isForced: Bool) async throws -> Int {
+    /// Returns the files that both censuses found unused, or throws if they are suspiciously many.
+    private func stillUnused(isForced: Bool) async throws -> [(volume: VolumeID, keys: [NeedleKey])]
+    {
         let second = try await Census(of: bucket)
         let doomed = second.unused.sorted { $0.key < $1.key }.map { volume, keys in
             (volume: volume, keys: keys.filter(Set(census.unused[volume] ?? []).contains))
@@ -111,12 +135,6 @@ package struct Sweep: Sendable {
                 finding: .sweepWaiting
             )
         }
-        _ = try await bucket.survey()
-        for (volume, keys) in doomed {
-            for batch in keys.batches(of: Self.deleteBatch) {
-                try await bucket.call(.deleteFiles(Array(batch), cookie: nil), data: volume)
-            }
-        }
-        return count
+        return doomed
     }
 }

@@ -10,7 +10,8 @@ package struct FilePages: PageSource, Sendable {
     package init(_ format: ShardFormat, files: [(number: Int, file: any DiskFile)]) {
         self.format = format
         self.files = files.map { (number: $0.number, file: ShardFile($0.file)) }
-            .filter { (try? $0.file.header())?.belongs(to: format) != false }
+            // A file whose header cannot be read may still have intact pages.
+            .filter { (try? $0.file.header())?.belongs(to: format) ?? true }
     }
 
     package var candidates: [Int] { Array(0..<format.ratio.total) }

@@ -126,7 +126,7 @@ package final class UnconvertedService: Sendable {
         guard isRight || skipsCookie || deletion.cookie == nil else {
             return .failure(.local(.cookieMismatch(id.volume, id.key, id.cookie)))
         }
-        guard mutation.conditions?.allowChange(of: deletion.needle) != false else {
+        if let conditions = mutation.conditions, !conditions.allowChange(of: deletion.needle) {
             return .failure(.local(.conditionFailed(id.volume, id.key)))
         }
         var size = deletion.cookie.map { _ in deletion.size }

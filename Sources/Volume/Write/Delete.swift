@@ -143,7 +143,7 @@ extension WriteHandler {
         _ mutation: Mutation, _ manifest: StoredNeedle, _ pool: WorkerPool
     ) async -> Result<Mutation.Outcome, ChunkDeletionError> {
         let id = mutation.id
-        guard mutation.conditions?.allowChange(of: manifest) != false else {
+        if let conditions = mutation.conditions, !conditions.allowChange(of: manifest) {
             return .success(.failure(.local(.conditionFailed(id.volume, id.key))))
         }
         let outcome = await path.submit(mutation)

@@ -132,10 +132,12 @@ package final class WritePath: Sendable {
         let outcome = await forwarder.forward(mutation, through: first)
         // The first replica may run SeaweedFS, which does not replicate the delete of a file that
         // it lacks. The delete is then repeated here if the local replica still has the file.
-        guard case .success(let receipt) = outcome, receipt.deletedSize == nil,
-            (try? await directories[volume].disk.run({ try volume.isLive(id.key) })) != false
-        else { return outcome }
-        return await submit(mutation)
+        guard case .success(let receipt) = outcome, receipt.deletedSize == nil else {
+            return outcome
+        }
+        let mayHaveFile =
+            (try? await directories[volume].disk.run { try volume.isLive(id.key) }) ?? true
+        return mayHaveFile ? await submit(mutation) : outcome
     }
 
     /// Waits until the local replica is known to be current; returns an error if it may be stale.

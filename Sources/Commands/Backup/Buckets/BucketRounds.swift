@@ -160,7 +160,8 @@ struct BucketRounds {
             }
             lost = isMarked ? gone.filter { CollectionKind($0.collection).holdsNames } : []
         } else {
-            let isNeeded = !data.isEmpty && (try? haveData(names, in: data)) != true
+            // Names that cannot be read may refer to the volumes that are gone.
+            let isNeeded = !data.isEmpty && !((try? haveData(names, in: data)) ?? false)
             lost = isNeeded ? gone.filter { data.contains($0.id) } : []
         }
         let commands = SuggestedCommands(directory: directory.path, master: source.name)

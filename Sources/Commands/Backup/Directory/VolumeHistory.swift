@@ -99,7 +99,10 @@ struct VolumeHistory: Sendable {
         guard !backup.ttl.isEmpty else { return false }
         let image = try? VolumeImage(
             path(of: content.file), volume: backup.volume, length: content.length)
-        return (try? image?.contains { $0.needle?.isDisposable(at: time) != true }) == false
+        // A record or a backup that cannot be read may hold a file that is still wanted.
+        let hasWantedFile =
+            (try? image?.contains { !($0.needle?.isDisposable(at: time) ?? false) }) ?? true
+        return !hasWantedFile
     }
 
     /// Reads the data file of a backup, and returns how many files it has.

@@ -81,7 +81,8 @@ struct ReplicaEvidence {
     ///
     /// `replica` is `nil` if the replica in `directory` is not open.
     func provesStale(_ directory: DirectoryID, _ replica: ObservedReplica?) -> Bool {
-        guard !isCatalogOutdated, replica.map(hasKnownHistory) != false else { return false }
+        guard !isCatalogOutdated else { return false }
+        if let replica, !hasKnownHistory(replica) { return false }
         switch set.row[directory] {
         case nil, .member: return false
         case .joining: return replica?.status?.wasActive != true

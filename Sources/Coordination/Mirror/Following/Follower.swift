@@ -250,7 +250,9 @@ struct Follower {
             let bucket = KeptBucket(collection: row.collection, source: source, standby: standby)
             let isDue =
                 round.source.state.role == .fenced || now - (deletedAt ?? now) >= keepDeleted
-            if isDue || bucket?.isReplaced == true, bucket?.mayDrop(row) != false {
+            // The volumes of a bucket also go to make way for a new one, and its names go last.
+            let drops = bucket.map { (isDue || $0.isReplaced) && $0.mayDrop(row) } ?? isDue
+            if drops {
                 request(.deleteVolume(id), id, &watch, round)
             }
         case (_, .unavailable(_, let reason)):

@@ -9,6 +9,7 @@ import ReplicaControl
 struct BucketResolver {
     let name: BucketName
     private(set) var holdsNames: Bool
+    var holdsChunks: Bool { !holdsNames }
     /// The site's names volume, unless it has lost or deleted that.
     private let names: CatalogEntry?
     private let site: SiteView

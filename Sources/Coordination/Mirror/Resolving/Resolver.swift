@@ -179,7 +179,7 @@ package struct Resolver {
     private func listDeletes(in replica: SiteReplica, _ row: CatalogEntry) async throws(StepError) {
         let promotedAt = history.primarySince
         let bucket = try await bucket(of: row, replica)
-        guard bucket?.holdsNames != false else { return }
+        if let bucket, bucket.holdsChunks { return }
         try await replica.forEachDifference(from: nil) { rows throws(StepError) in
             let states = try await KeyStates(rows.map(\.key), on: replica, environment)
             let objects = try await bucket?.objects(rows.map(\.key), on: replica)
@@ -321,7 +321,7 @@ package struct Resolver {
         case .unavailable(_, let reason):
             throw StepError(.failed, "on \(views[1].site.name), it \(reason)")
         // The bucket's objects are saved with their bytes, so its chunks need not be.
-        case _ where isFenced && isForeign && bucket?.holdsNames == false:
+        case _ where isFenced && isForeign && bucket?.holdsChunks == true:
             return views[1].row(of: id)?.matches(row) != true
         case .open(let other, let all) where other.matches(row) && !(isFenced && isForeign):
             primary = all[0]

@@ -210,7 +210,7 @@ struct VolumeResolver {
         var outcome = FileCopier.Outcome()
         var failed = Set<NeedleKey>()
         if !options.isDryRun {
-            let replacesChunks = !isFenced && bucket?.holdsNames == false && primary != nil
+            let replacesChunks = !isFenced && bucket?.holdsChunks == true && primary != nil
             if replacesChunks, !hasSavedDisplaced, !chosen(.saved).isEmpty {
                 try await saveDisplacedObjects()
                 hasSavedDisplaced = true

@@ -96,7 +96,8 @@ extension TierStore {
         do {
             let (found, facts) = try read(key, 0..<bytes.count)
             let isEqual = unsafe memcmp(found, bytes, bytes.count) == 0
-            return isEqual && facts.size.map { $0 == bytes.count } != false
+            // Not every store says how long the whole object is.
+            return isEqual && (facts.size.map { $0 == bytes.count } ?? true)
         } catch {
             guard error.kind == .missing else { throw error }
             return false
