@@ -69,40 +69,57 @@ package struct HostRequest: Sendable {
 }
 
 extension HostRequest: FieldCodable {
+    /// The raw values are sent between processes, so they must not change.
+    private enum Opcode: UInt8 {
+        case read = 1
+        case change = 2
+        case scan = 3
+        case list = 4
+        case writeFile = 5
+        case readFile = 6
+        case deleteFiles = 7
+        case listFiles = 8
+        case findMissing = 9
+        case readOlder = 10
+        case scanDeleted = 11
+        case scanDamaged = 12
+        case discard = 13
+    }
+
     package func encode(to buffer: inout ByteBuffer) {
-        func begin(_ number: UInt8, _ first: some FieldCodable) {
-            buffer.writeInteger(number)
+        func begin(_ opcode: Opcode, _ first: some FieldCodable) {
+            buffer.writeInteger(opcode.rawValue)
             buffer.put(first)
         }
         buffer.put(bucket.description)
         buffer.writeInteger(volume)
         switch operation {
-        case .read(let key): begin(1, key)
+        case .read(let key): begin(.read, key)
         case .change(let key, let expected, let new):
-            begin(2, key)
+            begin(.change, key)
             buffer.put(expected)
             buffer.put(new)
-        case .scan(let keys): begin(3, keys)
-        case .list(let query): begin(4, query)
+        case .scan(let keys): begin(.scan, keys)
+        case .list(let query): begin(.list, query)
         case .scanDeleted(let keys, let prefix, let since):
-            begin(11, keys)
+            begin(.scanDeleted, keys)
             buffer.put(bytes: prefix)
             buffer.put(since)
-        case .scanDamaged(let keys): begin(12, keys)
-        case .discard(let key): begin(13, key)
+        case .scanDamaged(let keys): begin(.scanDamaged, keys)
+        case .discard(let key): begin(.discard, key)
         case .writeFile(let key, let cookie, _):
-            begin(5, key)
+            begin(.writeFile, key)
             buffer.writeInteger(cookie)
         case .readFile(let key, let cookie, let offset, let count):
-            begin(6, key)
+            begin(.readFile, key)
             for value in [cookie, offset, count] { buffer.writeInteger(value) }
         case .deleteFiles(let keys, let cookie):
-            begin(7, keys)
+            begin(.deleteFiles, keys)
             buffer.put(cookie.map { UInt64($0) })
-        case .listFiles(let key): begin(8, key)
-        case .findMissing(let keys): begin(9, keys)
+        case .listFiles(let key): begin(.listFiles, key)
+        case .findMissing(let keys): begin(.findMissing, keys)
         case .readOlder(let key, let seconds):
-            begin(10, key)
+            begin(.readOlder, key)
             buffer.writeInteger(seconds)
         }
     }
@@ -111,31 +128,32 @@ extension HostRequest: FieldCodable {
         guard let bucket = BucketName(try buffer.take()) else { throw .malformed }
         self.bucket = bucket
         volume = try buffer.integer()
-        switch try buffer.integer() as UInt8 {
-        case 1: operation = try .read(buffer.take())
-        case 2: operation = try .change(buffer.take(), expected: buffer.take(), new: buffer.take())
-        case 3: operation = try .scan(buffer.take())
-        case 4: operation = try .list(buffer.take())
-        case 5:
+        guard let opcode = Opcode(rawValue: try buffer.integer()) else { throw .malformed }
+        switch opcode {
+        case .read: operation = try .read(buffer.take())
+        case .change:
+            operation = try .change(buffer.take(), expected: buffer.take(), new: buffer.take())
+        case .scan: operation = try .scan(buffer.take())
+        case .list: operation = try .list(buffer.take())
+        case .writeFile:
             operation = try .writeFile(
                 buffer.take(), cookie: buffer.integer(), exchange(&buffer, with: ByteBuffer()))
-        case 6:
+        case .readFile:
             operation = try .readFile(
                 buffer.take(), cookie: buffer.integer(), offset: buffer.integer(),
                 count: buffer.integer())
-        case 7:
+        case .deleteFiles:
             operation = try .deleteFiles(
                 buffer.take(), cookie: UInt64?(from: &buffer).map { UInt32(truncatingIfNeeded: $0) }
             )
-        case 8: operation = try .listFiles(from: buffer.take())
-        case 9: operation = try .findMissing(buffer.take())
-        case 10: operation = try .readOlder(buffer.take(), seconds: buffer.integer())
-        case 11:
+        case .listFiles: operation = try .listFiles(from: buffer.take())
+        case .findMissing: operation = try .findMissing(buffer.take())
+        case .readOlder: operation = try .readOlder(buffer.take(), seconds: buffer.integer())
+        case .scanDeleted:
             operation = try .scanDeleted(
                 buffer.take(), prefix: buffer.bytes(), since: buffer.take())
-        case 12: operation = try .scanDamaged(buffer.take())
-        case 13: operation = try .discard(buffer.take())
-        default: throw .malformed
+        case .scanDamaged: operation = try .scanDamaged(buffer.take())
+        case .discard: operation = try .discard(buffer.take())
         }
     }
 }

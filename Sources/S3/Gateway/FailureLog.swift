@@ -6,7 +6,7 @@ import Log
 final class FailureLog: Sendable {
     /// The lines that share a limit; signed requests have their own, which strangers cannot use up.
     private struct Kind: Hashable {
-        let code: String
+        let code: S3ErrorCode
         let isSigned: Bool
     }
 
@@ -28,7 +28,7 @@ final class FailureLog: Sendable {
 
     /// Logs the first request with each message in a minute, so that a repeated one hides no other.
     func note(_ error: S3Error, of request: HTTPRequest, by signer: Identity?) {
-        guard error.status >= 500 || error.code == S3Error.wrongSignatureCode else { return }
+        guard error.status >= 500 || error.code == .signatureDoesNotMatch else { return }
         let kind = Kind(code: error.code, isSigned: signer != nil)
         let message = Self.shortened(error.message)
         let isFirst = minute.withLock { minute in
@@ -41,7 +41,8 @@ final class FailureLog: Sendable {
             return
         }
         var metadata = [
-            "code": error.code, "error": message, "method": Self.shortened("\(request.method)"),
+            "code": error.code.name, "error": message,
+            "method": Self.shortened("\(request.method)"),
             "path": Self.shortened(request.path),
         ]
         metadata["user"] = signer?.name
@@ -49,7 +50,8 @@ final class FailureLog: Sendable {
             metadata["omittedBefore"] = "\(count)"
         }
         logger.warning(
-            error.status == 501 ? "an S3 request was refused" : "an S3 request has failed",
+            error.code == .notImplemented
+                ? "an S3 request was refused" : "an S3 request has failed",
             metadata: metadata)
     }
 

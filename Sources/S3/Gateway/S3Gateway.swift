@@ -10,7 +10,6 @@ import Sockets
 
 /// Serves S3 requests: it checks each one's signature and permission, and passes it to its handler.
 package final class S3Gateway: RequestHandler {
-
     private let cluster: ClusterLink
     private let shared: CallContext.Shared
     private let domains: [String]
@@ -102,8 +101,7 @@ package final class S3Gateway: RequestHandler {
         guard
             !isPreflight || (call["origin"] != nil && call["access-control-request-method"] != nil)
         else {
-            throw S3Error(
-                400, "BadRequest", "a preflight needs Origin and Access-Control-Request-Method")
+            throw S3Error(.badRequest, "a preflight needs Origin and Access-Control-Request-Method")
         }
         if let bucket = call.bucket,
             let headers = try await context.settings(of: bucket).cors?.headers(for: call)
@@ -112,7 +110,7 @@ package final class S3Gateway: RequestHandler {
         }
         guard isPreflight else { return [] }
         throw S3Error(
-            403, "AccessForbidden",
+            .accessForbidden,
             "no CORS rule of the bucket allows this origin, method and headers")
     }
 

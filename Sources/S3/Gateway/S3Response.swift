@@ -34,7 +34,7 @@ struct S3Response {
 
     static func failure(_ error: S3Error, of call: S3Call?, id: String?) -> S3Response {
         var response = document("Error", hasNamespace: false) {
-            $0.add("Code", error.code)
+            $0.add("Code", error.code.name)
             $0.add("Message", error.message)
             $0.add("BucketName", call?.bucket)
             if let name = call?.name, !name.isEmpty { $0.add("Key", readable: name) }

@@ -123,7 +123,7 @@ final class TransferMemory: Sendable {
     private func refusal() -> S3Error {
         refusals.add(1, ordering: .relaxed)
         return S3Error(
-            503, "SlowDown",
+            .slowDown,
             "this caller's transfers have used their share of the gateway's -transferMemoryMB")
     }
 

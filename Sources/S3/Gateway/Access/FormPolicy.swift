@@ -71,7 +71,7 @@ struct FormPolicy {
                 "a form with a policy needs the fields of a signature before its file")
         }
         throw S3Error(
-            403, S3Error.wrongSignatureCode,
+            .signatureDoesNotMatch,
             "the form's signature is not that of its policy: check the secret key")
     }
 
@@ -116,6 +116,6 @@ struct FormPolicy {
     }
 
     private static func invalid(_ reason: String) -> S3Error {
-        S3Error(400, "InvalidPolicyDocument", "the form's policy is invalid: \(reason)")
+        S3Error(.invalidPolicyDocument, "the form's policy is invalid: \(reason)")
     }
 }

@@ -5,7 +5,6 @@ import S3Client
 
 /// A request's AWS Signature Version 4, from its `Authorization` header or its URL, once verified.
 struct Signature {
-
     static let unsignedPayload = "UNSIGNED-PAYLOAD"
     static let emptyDigest = HashFunction.sha256.digest([]).hex
 
@@ -101,7 +100,7 @@ struct Signature {
             lines.joined(separator: "\n"), at: time, variant: isTrailer ? "-TRAILER" : "-PAYLOAD")
         guard areEqual(Array(previous.utf8), Array(signature.utf8)) else {
             throw S3Error(
-                403, S3Error.wrongSignatureCode, "a chunk of the body does not match its signature")
+                .signatureDoesNotMatch, "a chunk of the body does not match its signature")
         }
     }
 }

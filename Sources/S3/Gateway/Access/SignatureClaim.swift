@@ -86,7 +86,7 @@ struct SignatureClaim {
         guard let text = lifetime else {
             guard abs(now - second) > Self.skewLimit else { return }
             throw S3Error(
-                403, "RequestTimeTooSkewed",
+                .requestTimeTooSkewed,
                 "the client's clock is \(second - now) s off the gateway's")
         }
         guard let lifetime = Int64(text), (0...Self.lifetimeLimit).contains(lifetime) else {
@@ -110,8 +110,7 @@ struct SignatureClaim {
 
     func malformed(_ message: String) -> S3Error {
         S3Error(
-            400,
-            lifetime == nil ? "AuthorizationHeaderMalformed" : "AuthorizationQueryParametersError",
+            isPresigned ? .authorizationQueryParametersError : .authorizationHeaderMalformed,
             message)
     }
 }

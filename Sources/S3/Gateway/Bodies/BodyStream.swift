@@ -74,8 +74,7 @@ final class BodyStream: BodySink, RawBody {
 
     func failed(_ error: BodyError) {
         outcome = .failure(
-            S3Error(
-                400, error == .timedOut ? "RequestTimeout" : "IncompleteBody", error.description))
+            S3Error(error == .timedOut ? .requestTimeout : .incompleteBody, error.description))
         waiter.take()?.resume()
     }
 

@@ -29,7 +29,7 @@ final class CheckedBody: ObjectSource {
         in memory: TransferMemory.Share
     ) throws {
         if let md5 = call["content-md5"], Base64.decode(md5)?.count != 16 {
-            throw S3Error(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64")
+            throw S3Error(.invalidDigest, "Content-MD5 must be 16 bytes in Base64")
         }
         self.call = call
         self.raw = raw
@@ -74,11 +74,11 @@ final class CheckedBody: ObjectSource {
     private func wrongLength(isLong: Bool) -> S3Error {
         if isAnnounced {
             return S3Error(
-                400, "IncompleteBody",
+                .incompleteBody,
                 "the body does not have the \(length) bytes that it announced")
         }
         return S3Error(
-            400, isLong ? "EntityTooLarge" : "EntityTooSmall",
+            isLong ? .entityTooLarge : .entityTooSmall,
             "the content of this request must have \(lengths.lowerBound) to \(length) bytes")
     }
 
@@ -128,16 +128,16 @@ final class CheckedBody: ObjectSource {
         }
         if let sha256, sha256.finish().hex != call["x-amz-content-sha256"]?.lowercased() {
             throw S3Error(
-                400, "XAmzContentSHA256Mismatch", "the body does not match x-amz-content-sha256")
+                .xAmzContentSHA256Mismatch, "the body does not match x-amz-content-sha256")
         }
         if let claimed = call["content-md5"], claimed != Base64.encode(md5) {
-            throw S3Error(400, "BadDigest", "the body does not match Content-MD5")
+            throw S3Error(.badDigest, "the body does not match Content-MD5")
         }
         guard let checksum else { return [] }
         let header = ObjectHeader(checksum.algorithm.header, checksum.finish())
         guard header.value == call[header.name] ?? (raw as? ChunkedBody)?.trailer[header.name]
         else {
-            throw S3Error(400, "BadDigest", "the body does not match \(header.name)")
+            throw S3Error(.badDigest, "the body does not match \(header.name)")
         }
         return [header]
     }

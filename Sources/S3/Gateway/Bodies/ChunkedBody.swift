@@ -21,8 +21,7 @@ final class ChunkedBody: RawBody {
         self.signature = signature
     }
 
-    private static let malformed = S3Error(
-        400, "IncompleteBody", "the body is not valid aws-chunked")
+    private static let malformed = S3Error(.incompleteBody, "the body is not valid aws-chunked")
 
     func next() async throws -> ByteBuffer? {
         if chunk?.left == 0 {

@@ -16,8 +16,7 @@ final class FormBody: RawBody {
         guard MultipartParser.isForm(type.utf8.span),
             let boundary = MultipartParser.boundary(in: type.utf8.span)
         else {
-            throw S3Error(
-                412, "PreconditionFailed", "a POST to a bucket must be multipart/form-data")
+            throw S3Error(.preconditionFailed, "a POST to a bucket must be multipart/form-data")
         }
         self.raw = raw
         parser = MultipartParser(boundary: boundary)
@@ -43,7 +42,7 @@ final class FormBody: RawBody {
             }
         }
         throw S3Error(
-            400, "MaxPostPreDataLengthExceededError",
+            .maxPostPreDataLengthExceededError,
             "a form can have \(Fields.limit) fields of \(Self.fieldsLimit) bytes in all before the one named file"
         )
     }
@@ -65,7 +64,7 @@ final class FormBody: RawBody {
     }
 
     private static func malformed(_ error: MultipartError) -> S3Error {
-        S3Error(400, "MalformedPOSTRequest", "the form is not valid multipart/form-data: \(error)")
+        S3Error(.malformedPOSTRequest, "the form is not valid multipart/form-data: \(error)")
     }
 
     private func event() async throws -> MultipartParser.Event {

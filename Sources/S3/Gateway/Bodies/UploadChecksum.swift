@@ -65,7 +65,7 @@ struct UploadChecksum {
             [nil, bare, value].contains(call[algorithm.header])
         else {
             throw S3Error(
-                400, "BadDigest", "the parts have the \(algorithm) \(value), of the type \(type)")
+                .badDigest, "the parts have the \(algorithm) \(value), of the type \(type)")
         }
         return ObjectHeader(algorithm.header, value)
     }

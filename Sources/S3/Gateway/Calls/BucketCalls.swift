@@ -6,7 +6,6 @@ import S3Client
 
 /// The calls for a bucket as a whole, other than its listings.
 struct BucketCalls {
-
     private static let deleteLimit = 1000
     /// The number of buckets or names that one call works on at a time.
     private static let window = 64
@@ -45,7 +44,7 @@ struct BucketCalls {
         _ items: [Item], _ work: @escaping @Sendable (Item) async throws -> Value
     ) async -> [Result<Value, S3Error>] {
         await withTaskGroup(of: (Int, Result<Value, S3Error>).self) { group in
-            let skipped = S3Error(503, "ServiceUnavailable", "the bucket is unavailable: try again")
+            let skipped = S3Error(.serviceUnavailable, "the bucket is unavailable: try again")
             var results = [Result<Value, S3Error>](repeating: .failure(skipped), count: items.count)
             for (index, item) in items.enumerated() {
                 if index >= window, let (done, result) = await group.next() {
@@ -135,7 +134,7 @@ struct BucketCalls {
                 xml.group(error == nil ? "Deleted" : "Error") {
                     $0.add("Key", object["Key"])
                     $0.add("VersionId", object["VersionId"])
-                    $0.add("Code", error?.code)
+                    $0.add("Code", error?.code.name)
                     $0.add("Message", error?.message)
                 }
             }

@@ -144,7 +144,10 @@ final class CallContext {
                         "x-amz-copy-source-range is for parts, and must be bytes=first-last")
                 }
                 guard last < record.size else {
-                    throw S3Error(400, "InvalidRange", "the source has \(record.size) bytes")
+                    // AWS has 416 only for the range of a get.
+                    var error = S3Error(.invalidRange, "the source has \(record.size) bytes")
+                    error.status = 400
+                    throw error
                 }
                 range = first..<last + 1
             }

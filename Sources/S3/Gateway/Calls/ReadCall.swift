@@ -109,7 +109,7 @@ struct ReadCall {
             throw S3Error.invalidRequest("ask for a range or for a part, but not both")
         }
         guard number <= max(1, record.etag.parts) else {
-            throw S3Error(416, "InvalidPartNumber", "the object has no part \(number)")
+            throw S3Error(.invalidPartNumber, "the object has no part \(number)")
         }
         func start(_ part: Int) -> UInt64 {
             record.extents.reduce(0) { $0 + ($1.part < part ? UInt64($1.size) : 0) }

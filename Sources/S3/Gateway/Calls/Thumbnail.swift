@@ -53,7 +53,7 @@ enum Thumbnail {
         case .failed(let failure): self = .asStored(isTemporary: failure.isTransient)
         case .unreadable(let error): throw error
         case .busy where caller.hasLeft(): throw S3Error.clientHasLeft
-        case .busy: throw S3Error(503, "SlowDown", "too many images are waiting to be resized")
+        case .busy: throw S3Error(.slowDown, "too many images are waiting to be resized")
         }
     }
 }

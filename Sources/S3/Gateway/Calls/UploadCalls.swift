@@ -90,7 +90,7 @@ struct UploadCalls {
             throw S3Error.malformedXML("the document must have parts, each with a PartNumber")
         }
         guard zip(numbers, numbers.dropFirst()).allSatisfy(<) else {
-            throw S3Error(400, "InvalidPartOrder", "the numbers of the parts must ascend")
+            throw S3Error(.invalidPartOrder, "the numbers of the parts must ascend")
         }
         let wanted = Dictionary(uniqueKeysWithValues: zip(numbers, listed))
         func isWanted(_ part: MultipartUpload.Part) -> Bool {

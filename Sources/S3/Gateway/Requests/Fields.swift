@@ -22,8 +22,7 @@ struct Fields: Sendable {
             add(lowered, text(value, value.indices))
         }
         guard items.count <= Self.limit else {
-            throw S3Error(
-                400, "RequestHeaderSectionTooLarge", "a request can have \(Self.limit) headers")
+            throw S3Error(.requestHeaderSectionTooLarge, "a request can have \(Self.limit) headers")
         }
     }
 

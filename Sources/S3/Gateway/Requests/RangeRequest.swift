@@ -18,7 +18,7 @@ struct RangeRequest {
     func resolve(in size: UInt64) throws -> Range<UInt64> {
         let start = first ?? size - min(size, last ?? 0)
         guard start < size else {
-            var error = S3Error(416, "InvalidRange", "the object has \(size) bytes")
+            var error = S3Error(.invalidRange, "the object has \(size) bytes")
             error.headers = [ObjectHeader("Content-Range", "bytes */\(size)")]
             throw error
         }

@@ -85,9 +85,9 @@ final class S3Call {
         }
     }
 
-    private static let invalidBucket = S3Error(400, "InvalidBucketName", BucketName.rule)
+    private static let invalidBucket = S3Error(.invalidBucketName, BucketName.rule)
     private static let invalidURI = S3Error(
-        400, "InvalidURI",
+        .invalidURI,
         "the URL must be percent-encoded UTF-8, with at most \(Fields.limit) parameters")
 
     private static func split(_ path: [UInt8]) throws -> (BucketName, [UInt8]) {
@@ -102,7 +102,7 @@ final class S3Call {
 
     static func check(name: [UInt8]) throws {
         guard name.count <= nameLimit else {
-            throw S3Error(400, "KeyTooLongError", "a name can have \(nameLimit) bytes")
+            throw S3Error(.keyTooLongError, "a name can have \(nameLimit) bytes")
         }
         guard String(validating: name, as: UTF8.self) != nil else { throw invalidURI }
     }
@@ -157,7 +157,7 @@ final class S3Call {
         }
         guard size(omitting: Self.metadataPrefix.count) <= Self.metadataLimit else {
             throw S3Error(
-                400, "MetadataTooLarge", "an object's metadata can have \(Self.metadataLimit) bytes"
+                .metadataTooLarge, "an object's metadata can have \(Self.metadataLimit) bytes"
             )
         }
         for name in Self.contentHeaders {
@@ -169,7 +169,7 @@ final class S3Call {
         }
         guard size(omitting: 0) <= Self.headerLimit else {
             throw S3Error(
-                400, "RequestHeaderSectionTooLarge",
+                .requestHeaderSectionTooLarge,
                 "an object's headers can have \(Self.headerLimit) bytes")
         }
         // Forms and URLs can have text that no response could carry in a header.

@@ -2,13 +2,13 @@ import HTTPServer
 
 /// Answers a read of a setting that the gateway lacks, as S3 does where it was never set.
 enum DefaultSettings {
-    private static let errors = [
-        "encryption": "ServerSideEncryptionConfigurationNotFoundError",
-        "object-lock": "ObjectLockConfigurationNotFoundError",
-        "ownershipControls": "OwnershipControlsNotFoundError",
-        "publicAccessBlock": "NoSuchPublicAccessBlockConfiguration",
-        "replication": "ReplicationConfigurationNotFoundError", "tagging": "NoSuchTagSet",
-        "website": "NoSuchWebsiteConfiguration",
+    private static let errors: [String: S3ErrorCode] = [
+        "encryption": .serverSideEncryptionConfigurationNotFoundError,
+        "object-lock": .objectLockConfigurationNotFoundError,
+        "ownershipControls": .ownershipControlsNotFoundError,
+        "publicAccessBlock": .noSuchPublicAccessBlockConfiguration,
+        "replication": .replicationConfigurationNotFoundError, "tagging": .noSuchTagSet,
+        "website": .noSuchWebsiteConfiguration,
     ]
     private static let emptyList: StaticString = "<IsTruncated>false</IsTruncated>"
     private static let documents: [String: (root: StaticString, content: StaticString)] = [
@@ -34,8 +34,7 @@ enum DefaultSettings {
         }
         let name = ofBuckets.first { call.query[$0] != nil } ?? ""
         guard let (root, content) = documents[name], call.query["id"] == nil else {
-            throw S3Error(
-                404, errors[name] ?? "NoSuchConfiguration", "the bucket has no setting \(name)")
+            throw S3Error(errors[name] ?? .noSuchConfiguration, "the bucket has no setting \(name)")
         }
         return .document(root) { $0.add(markup: content) }
     }

@@ -79,6 +79,6 @@ enum PublicPolicy {
     }
 
     private static func malformed(_ message: String) -> S3Error {
-        S3Error(400, "MalformedPolicy", message)
+        S3Error(.malformedPolicy, message)
     }
 }

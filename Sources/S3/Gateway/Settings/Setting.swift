@@ -12,13 +12,13 @@ enum Setting: String, CaseIterable {
     }
 
     var absence: S3Error {
-        let code =
+        let code: S3ErrorCode =
             switch self {
-            case .cors: "NoSuchCORSConfiguration"
-            case .lifecycle: "NoSuchLifecycleConfiguration"
-            case .policy: "NoSuchBucketPolicy"
+            case .cors: .noSuchCORSConfiguration
+            case .lifecycle: .noSuchLifecycleConfiguration
+            case .policy: .noSuchBucketPolicy
             }
-        return S3Error(404, code, "the bucket has no setting \(self)")
+        return S3Error(code, "the bucket has no setting \(self)")
     }
 
     /// Returns the text to store for a client's document, or throws unless the gateway obeys all of it.

@@ -33,7 +33,7 @@ final class SettingsCache: Sendable {
                 return (known.entry, 0)
             }
             guard state.reads < Self.readLimit else {
-                throw S3Error(503, "SlowDown", "too many requests wait for the settings of buckets")
+                throw S3Error(.slowDown, "too many requests wait for the settings of buckets")
             }
             state.entries[name]?.isRenewing = true
             state.reads += 1
