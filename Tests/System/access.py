@@ -198,7 +198,7 @@ def strangers(lab):
     lab.processes["s3"].kill()
     restart("master", "master"), restart("old", *volume, ip=FAR)
     refused("new", "-port=8081")
-    assert lab.wait("the known server", lambda: troubles().get(problem))["reasons"] == [f"{FAR}:8080 calls from {FAR}"]
+    lab.wait("the known server", lambda: troubles().get(problem, {}).get("reasons") == [f"{FAR}:8080 calls from {FAR}"])
     assert troubles()["Unlisted callers were refused"]["reasons"] == [FAR]
 
     # So is a bucket.
@@ -214,6 +214,8 @@ def strangers(lab):
     lab.processes["old"].terminate(), lab.processes["old"].wait()
     refused("impostor", "-port=8082"), refused("impostor", f"-ip={NEAR}")
     assert not lab.knows(f"{FAR}:8081") and not lab.knows(f"{FAR}:8082") and not lab.knows(f"{NEAR}:8080")
+    # A known server that is away could return, so status still names it.
+    assert troubles()[problem]["reasons"] == [f"{FAR}:8080 is disconnected, and may return"]
 
     lab.start("new", *volume, "-port=8081", ip=FAR)
     lab.configure("master", "guard.enforce = false")

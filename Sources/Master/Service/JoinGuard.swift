@@ -50,29 +50,49 @@ struct JoinGuard {
             && !Resolver.shared.known(host).contains { isAdmitted(Caller($0)) }
     }
 
-    /// The connected servers that only stay because they are known.
-    private var toleratedServers: [ServerNode] {
-        let outside = core.topology.sortedServers.filter {
+    /// The connected servers that only stay because they are known, with where each calls from.
+    private func toleratedServers(in topology: Topology) -> [(url: String, state: String)] {
+        topology.sortedServers.filter {
             !$0.link.host.isEmpty
                 && !isAdmitted(Caller($0.link.host, hasCertificate: $0.link.hasCertificate))
-        }
-        return outside.isEmpty || !isOn ? [] : outside
+        }.map { ($0.url, "calls from \($0.link.host)") }
+    }
+
+    /// The disconnected servers that could return only because they are known.
+    ///
+    /// Nothing says whether such a server has a certificate, so it is assumed to have one wherever the
+    /// master asks for that. A host name counts once it has been resolved.
+    private func toleratedAbsentees(in topology: Topology) -> [(url: String, state: String)] {
+        let hasCertificate = TLSEndpoint.masterGRPC.policy.context != nil
+        return Set(topology.catalog.directories.values.map(\.url))
+            .subtracting(topology.servers.values.map(\.url)).sorted().filter { url in
+                let addresses = PeerAddress(url).map { Resolver.shared.known($0.host) } ?? []
+                return !addresses.isEmpty
+                    && !addresses.contains {
+                        isAdmitted(Caller($0, hasCertificate: hasCertificate))
+                    }
+            }.map { ($0, "is disconnected, and may return") }
     }
 
     var issues: [HealthIssue] {
-        let servers = toleratedServers
+        guard isOn else { return [] }
+        let topology = core.topology
+        let connected = toleratedServers(in: topology)
+        let servers = connected + toleratedAbsentees(in: topology)
         guard let first = servers.first else { return [] }
-        let drain = PrintedCommand.weed("drain \(first.url.shellWord)", master: core.advertised)
+        let command = PrintedCommand.weed(
+            "\(connected.isEmpty ? "cluster forget" : "drain") \(first.url.shellWord)",
+            master: core.advertised)
         return [
             HealthIssue(
                 .attention,
                 "\(Quantity.count(servers.count, "volume server")) \(servers.count == 1 ? "is" : "are") "
                     + "not admitted, but can receive S3 objects",
-                reasons: servers.map { "\($0.url) calls from \($0.link.host)" }.limited,
+                reasons: servers.map { "\($0.url) \($0.state)" }.limited,
                 remedy:
                     "If a server is yours, \(core.policy.remedy(on: "master")). Otherwise treat the objects "
                     + "on it as disclosed, and see \"Remove a stranger's server\" in the manual, "
-                    + "which begins with: \(drain)"
+                    + "where your next step is: \(command)"
             )
         ]
     }

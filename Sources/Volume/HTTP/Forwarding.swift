@@ -4,6 +4,9 @@ import Model
 import Replication
 
 extension HTTPRequest {
+    /// Whether the request changes only this server's replica, as SeaweedFS's servers ask.
+    var isForOneReplica: Bool { hasQuery && query["type"] == "replicate" }
+
     /// Whether another volume server replicated or forwarded this request to this one.
     ///
     /// To prevent loops, these requests are normally not forwarded again.

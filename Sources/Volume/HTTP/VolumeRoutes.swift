@@ -39,8 +39,15 @@ struct VolumeRoutes: RequestHandler {
                 return service.read(request.withoutDeletedFiles, exchange, target)
             }
             service.read(request, exchange, target)
-        case .post, .put: write(request, exchange, target)
-        case .delete: delete(request, exchange, target)
+        case .post, .put, .delete:
+            // A change of one replica makes the replicas differ, and can reach a bucket's volumes.
+            if request.isForOneReplica || request.hasHeader(MemberMessage.epochHeader),
+                service.refusePages(request, exchange)
+            {
+                return
+            }
+            guard case .delete = request.method else { return write(request, exchange, target) }
+            delete(request, exchange, target)
         case .options:
             service.options(request, exchange, methods: "PUT, POST, GET, DELETE, OPTIONS")
         case .other(let method):
@@ -61,7 +68,7 @@ struct VolumeRoutes: RequestHandler {
         }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            receiveFromMember(request, exchange, id)
+            service.writeHandler.receiveFromMember(request, exchange, id)
         case .file(let id, _, isCommaForm: true):
             if limits != nil || !service.writeHandler.uploadDirectly(request, exchange, id) {
                 service.writeHandler.upload(request, exchange, id, limits: limits)
@@ -78,17 +85,11 @@ struct VolumeRoutes: RequestHandler {
         }
     }
 
-    /// Takes another server's change of one replica, which reaches even a bucket's volumes.
-    private func receiveFromMember(_ request: HTTPRequest, _ exchange: Exchange, _ id: FileID) {
-        if service.refusePages(request, exchange) { return }
-        service.writeHandler.receiveFromMember(request, exchange, id)
-    }
-
     private func delete(_ request: HTTPRequest, _ exchange: Exchange, _ target: Target) {
         guard service.authorize(.write, request, exchange) else { return }
         switch target {
         case .file(let id, _, _) where request.hasHeader(MemberMessage.epochHeader):
-            receiveFromMember(request, exchange, id)
+            service.writeHandler.receiveFromMember(request, exchange, id)
         case .file(let id, _, _): service.writeHandler.delete(request, exchange, id)
         case .bad(let error): service.respond(exchange, to: request, 400, error: error.description)
         case .other: service.respond(exchange, to: request, 400, error: request.pathError)

@@ -123,7 +123,7 @@ extension WriteHandler {
     /// Clients take 404 to mean "deleted", so it is sent only if the volume exists nowhere.
     private func refuseDelete(_ request: HTTPRequest, _ exchange: Exchange, _ id: VolumeID) {
         // A replicated delete comes from a server that has the volume, so the volume exists.
-        if request.hasQuery, request.query["type"] == "replicate",
+        if request.isForOneReplica,
             case .local = path.forwarder.absence(of: id)
         {
             return deleted(request, exchange, .failure(.replicas("volume \(id) is not on \(url)")))

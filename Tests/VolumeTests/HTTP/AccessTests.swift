@@ -85,6 +85,7 @@ extension VolumeConfiguration {
             for method in ["PUT", "DELETE"] {
                 #expect(
                     try await status(method, file, [("\(MemberMessage.epochHeader)", "1")]) == 403)
+                #expect(try await status(method, file + "?type=replicate") == 403)
             }
             #expect(try await status("GET", file) == 200)
             #expect(try await status("DELETE", file) == 202)
