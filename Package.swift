@@ -100,8 +100,8 @@ let package = Package(
         cold(
             "Admin/BucketPages",
             [
-                "Access", "Allocation", "BucketMessages", "Bytes", "HTTPClient", "HTTPServer",
-                "Master", "Model", "Pages", "Platform",
+                "Access", "Allocation", "BucketMessages", "Bytes", "ClusterClient", "HTTPClient",
+                "HTTPServer", "Master", "Model", "Pages", "Platform",
             ]),
         library(
             "Admin/VolumeAPI",
@@ -159,8 +159,9 @@ let package = Package(
         library(
             "Clients/ClusterClient",
             [
-                "Access", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "PeerCalls",
-                "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
+                "Access", "BucketMessages", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log",
+                "Model", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Sockets",
+                "WireMessages",
             ]),
         library(
             "Clients/MasterClient",

@@ -99,7 +99,8 @@ let package = Package(
         unreached(
             "ClusterClient",
             [
-                "Access", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Model", "PeerCalls",
+                "Access", "BucketMessages", "Bytes", "HTTPClient", "HTTPServer", "Locks", "Log",
+                "Model", "PeerCalls",
                 "Platform", "RPC", "ReplicaControl", "Sockets", "WireMessages",
             ]),
         library(

@@ -1,6 +1,7 @@
 import Access
 package import BucketMessages
 import Bytes
+import ClusterClient
 package import HTTPClient
 import HTTPServer
 package import Master
@@ -45,11 +46,11 @@ package struct NamesPage {
         guard let view = core.leaderView else { throw BucketError(.unavailable, core.whyNotLeader) }
         let place = try view.find(bucket)
         let request = HostRequest(.list(query), in: place.volume, of: bucket)
-        let token = core.policy.gatewayTokens.sign(HostRequest.tokenSubject, for: .server)
         var failures: [String] = []
         for server in place.servers {
             do {
-                let reply = try await Self.send(request, to: server, token, client)
+                let reply = try await Self.send(
+                    request, to: server, core.policy.gatewayTokens, client)
                 page.refreshes = false
                 page.sections = [Page.Section(id: "names", title: "Names", body: html(reply))]
                 return
@@ -63,16 +64,10 @@ package struct NamesPage {
     }
 
     private static func send(
-        _ request: HostRequest, to server: String, _ token: String?, _ client: HTTPClient
+        _ request: HostRequest, to server: String, _ keys: TokenKeys, _ client: HTTPClient
     ) async throws -> HostReply {
         let response = try await client.send {
-            let fields = request.encoded
-            var headers = [(name: "Content-Length", value: "\(fields.readableBytes)")]
-            if let token { headers.append(("Authorization", "Bearer \(token)")) }
-            var head = ClientRequest.head("POST", HostRequest.path, to: server, headers: headers)
-            head.writeImmutableBuffer(fields)
-            var message = ClientRequest(address: server, head: head)
-            message.identity = server
+            var message = ClientRequest(request, to: server, signedWith: keys)
             message.timeout = timeout
             return message
         }

@@ -1,4 +1,5 @@
 package import BucketMessages
+import Locks
 import Model
 
 /// Finds and repairs what a bucket has lost, and brings deleted objects back.
@@ -79,6 +80,20 @@ package struct BucketRepair: Sendable {
         try await bucket.records.scan(RecordKey.objects) { page in
             try await read(page.map(\.record).filter(claims.isContested), removesLost: removesLost)
             return true
+        }
+        return count
+    }
+
+    /// Like ``check(removesLost:)``, but a complete check also tells `weed status` whether objects are lost.
+    package func checkAndReport(removesLost: Bool) async throws -> Int? {
+        let hasLosses = Mutex(false)
+        let watched = BucketRepair(bucket, isDryRun: isDryRun, saved: saved) { name, outcome in
+            if outcome == .lost { hasLosses.withLock { $0 = true } }
+            report(name, outcome)
+        }
+        let count = try await watched.check(removesLost: removesLost)
+        if count != nil, !isDryRun {
+            await SweepRecord.noteCheck(of: bucket, hasLosses: hasLosses.withLock { $0 })
         }
         return count
     }

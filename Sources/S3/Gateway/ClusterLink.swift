@@ -50,25 +50,6 @@ package final class ClusterLink: Sendable {
     private func suspect(_ server: String) {
         suspects.withLock { if $0.count < GatewayReport.listLimit { $0.insert(server) } }
     }
-
-    private func message(_ request: HostRequest, to server: String) -> ClientRequest {
-        let fields = request.encoded
-        let payload = request.payload
-        var headers = [
-            (name: "Content-Length", value: "\(fields.readableBytes + payload.readableBytes)")
-        ]
-        if let token = access.policy.gatewayTokens.sign(HostRequest.tokenSubject, for: .server) {
-            headers.append(("Authorization", "Bearer \(token)"))
-        }
-        var head = ClientRequest.head("POST", HostRequest.path, to: server, headers: headers)
-        head.writeImmutableBuffer(fields)
-        var message = ClientRequest(
-            address: server, head: head,
-            body: payload.readableBytes > 0 ? .bytes(payload, tail: ByteBuffer()) : .none)
-        message.identity = server
-        message.isSentOnce = !request.operation.isRepeatable
-        return message
-    }
 }
 
 extension ClusterLink.OnLoop {
@@ -143,7 +124,8 @@ extension ClusterLink.OnLoop: BucketEnvironment {
             return try await neighbor.perform(request, loop)
         }
         let result = await withCheckedContinuation { continuation in
-            var message = link.message(request, to: server)
+            var message = ClientRequest(
+                request, to: server, signedWith: link.access.policy.gatewayTokens)
             message.timeout = timeout
             link.http.send(message, on: loop) { continuation.resume(returning: $0) }
         }

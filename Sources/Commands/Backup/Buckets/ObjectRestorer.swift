@@ -108,12 +108,8 @@ final class ObjectRestorer: Sendable {
             let dropped =
                 hasNewVolume || finding == .dataMissing
                 ? try await repair.dropUploads(begunBefore: time) : 0
-            if let count = try await repair.check(removesLost: false) {
+            if let count = try await repair.checkAndReport(removesLost: false) {
                 note("\(Quantity.count(count, "object")) checked")
-                let hasLosses = findings.withLock { $0.lost > 0 }
-                if !options.isDryRun {
-                    await SweepRecord.noteCheck(of: bucket, hasLosses: hasLosses)
-                }
             }
             if dropped > 0 { note("\(Quantity.count(dropped, "unfinished upload")) dropped") }
         }

@@ -70,8 +70,7 @@ struct BucketAftercare {
                         Terminal.error(
                             "weed: bucket \(name): \(ObjectSelection.quoted(object)) is \(outcome)")
                     }
-                    guard try await repair.check(removesLost: false) != nil else { return }
-                    await SweepRecord.noteCheck(of: bucket, hasLosses: lost.withLock { $0 > 0 })
+                    _ = try await repair.checkAndReport(removesLost: false)
                 }
             } catch {
                 return "bucket \(name) could not be checked: \(error)\(remedy(name))"

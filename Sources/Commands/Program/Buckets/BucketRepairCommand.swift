@@ -75,7 +75,8 @@ struct BucketRepairCommand: Previewable, Sendable {
         try BucketSession(admin).run(in: name) { bucket in
             let repair = BucketRepair(bucket, isDryRun: isDryRun, report: report)
             switch task {
-            case .check(let removesLost): return try await repair.check(removesLost: removesLost)
+            case .check(let removesLost):
+                return try await repair.checkAndReport(removesLost: removesLost)
             case .undelete(let prefix, let object, let within):
                 let now = UInt64(WallClock.seconds)
                 try await repair.undelete(
@@ -120,11 +121,6 @@ struct BucketRepairCommand: Previewable, Sendable {
                     : Terminal.line("\(ObjectSelection.quoted(name)): \(outcome)"))
         }
         let found = counts.withLock { $0 }
-        if checked != nil {
-            try BucketSession(admin).run(in: name) {
-                await SweepRecord.noteCheck(of: $0, hasLosses: found[.lost] != nil)
-            }
-        }
         Terminal.error(
             "weed: " + (checked.map { "\($0) checked, \(found[.removed] ?? 0) removed, " } ?? "")
                 + "\(found[.restored] ?? 0) restored")
