@@ -312,8 +312,8 @@ let package = Package(
         tests(
             "GatewayTests",
             [
-                "BucketMessages", "BucketStorage", "Bytes", "Digests", "Gateway", "HTTPServer",
-                "Locks", "Log", "Model", "Platform", "Sockets", "TestSupport",
+                "BucketMessages", "BucketStorage", "Buckets", "Bytes", "Digests", "Gateway",
+                "HTTPServer", "Locks", "Log", "Model", "Platform", "Sockets", "TestSupport",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),

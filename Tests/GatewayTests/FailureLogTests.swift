@@ -1,5 +1,3 @@
-import Bytes
-import HTTPServer
 import Locks
 import Log
 import Testing
@@ -8,10 +6,7 @@ import Testing
 
 @Suite struct FailureLogTests {
     @Test func strangersAndRepeatsCannotHideASignedRefusal() throws {
-        guard
-            case .head(let request, _) = HTTPHeadParser.parse(
-                ByteBuffer(string: "PUT /pics/a?secret HTTP/1.1\r\nHost: a\r\n\r\n"))
-        else { throw S3Error.expired }
+        let request = try S3Call.parsing("PUT /pics/a?secret").http
         let lines = Mutex<[String]>([])
         let log = FailureLog(Logger { line in lines.withLock { $0.append(line) } })
         let app = Identity(name: "app", grants: [])

@@ -1,5 +1,3 @@
-import Bytes
-import HTTPServer
 import Model
 import Testing
 
@@ -42,16 +40,6 @@ import Testing
         "POST /pics/b?uploadId=1": "writer", "DELETE /pics/b?uploadId=1": "writer",
     ]
 
-    private func call(_ line: String) throws -> S3Call {
-        guard
-            case .head(let request, _) = HTTPHeadParser.parse(
-                ByteBuffer(string: "\(line) HTTP/1.1\r\nHost: a\r\n\r\n"))
-        else {
-            throw S3Error.invalidRequest(line)
-        }
-        return try S3Call(request, domains: [])
-    }
-
     private func allows(_ line: String, _ key: String, isPublic: Bool) throws -> Bool {
         let policy = """
             {"Statement": {"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:ListBucket"],
@@ -61,14 +49,15 @@ import Testing
             of: Array(policy.utf8), for: #require(BucketName("pics")))
         let identity = Identity(
             name: key, grants: try #require(Self.keys[key]).compactMap { Identity.Grant($0) })
-        let call = try call(line)
+        let call = try S3Call.parsing(line)
         let operation = try Operation(call)
         return (try? identity.authorize(operation, call, everyone: isPublic ? everyone : .nobody))
             != nil
     }
 
     @Test func theTableHasEveryOperation() throws {
-        #expect(Set(try Self.table.keys.map { try Operation(call($0)) }) == Set(Operation.allCases))
+        #expect(
+            Set(try Self.table.keys.map { try Operation(.parsing($0)) }) == Set(Operation.allCases))
     }
 
     @Test(arguments: keys.keys.sorted(), [false, true]) func aKeyAllowsWhatTheTableSays(
@@ -90,7 +79,7 @@ import Testing
     {
         let identity = Identity(
             name: "anonymous", grants: actions.compactMap { Identity.Grant($0) })
-        let isAllowed = (try? identity.authorize(.listBuckets, call("GET /"))) != nil
+        let isAllowed = (try? identity.authorize(.listBuckets, .parsing("GET /"))) != nil
         let buckets = ["more", "pics"].compactMap { BucketName($0) }.filter(identity.sees)
         #expect((isAllowed ? buckets.map(\.description) : nil) == seen)
     }

@@ -1,5 +1,4 @@
 import Bytes
-import HTTPServer
 import Sockets
 import Testing
 
@@ -75,13 +74,11 @@ import Testing
     }
 
     @Test func anUploadHoldsMemoryOnlyForTheBytesThatHaveArrived() async throws {
-        let head = ByteBuffer(
-            string: "PUT /pics/a HTTP/1.1\r\nHost: a\r\nContent-Length: 9000000\r\n\r\n")
-        guard case .head(let request, _) = HTTPHeadParser.parse(head) else { throw S3Error.expired }
+        let call = try S3Call.parsing("PUT /pics/a", ["Content-Length: 9000000"])
         let chunk = 2 << 20
         let sender = Sender([1, 2, 1000, 300_000, chunk - 301_003, 10, 10], memory)
         let body = try CheckedBody(
-            sender, of: S3Call(request, domains: []), nil, limit: .max, in: share(.anonymous))
+            sender, of: call, nil, limit: .max, in: share(.anonymous))
         #expect(try await body.read(chunk).readableBytes == chunk)
         #expect(memory.used == chunk)
         #expect(try await body.read(chunk).readableBytes == 20)

@@ -9,8 +9,10 @@ package struct Expiry: Sendable {
     /// The number of deletes that share a sync.
     private static let window = 32
 
-    private var query = ListQuery()
-    private let seconds: UInt32
+    /// The listing of the candidates.
+    private(set) var query = ListQuery()
+    /// The age at which an entry goes.
+    let seconds: UInt32
 
     package init(prefix: [UInt8], seconds: UInt32, isForUploads: Bool) {
         query.prefix = prefix
