@@ -133,7 +133,7 @@ let package = Package(
             "S3/Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
-                "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
+                "Flags", "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
                 "Platform", "S3Client", "Sockets",
             ]),
         library(

@@ -56,6 +56,7 @@ let package = Package(
                 "Platform", "ReplicaControl", "Replication",
             ]),
         library("Metrics", ["Locks"]),
+        unreached("Flags", ["Model"]),
         library("Model", []),
         unreached("Sockets", ["Bytes", "COpenSSL", "CPosix", "Locks", "Platform"]),
         library(
@@ -113,6 +114,7 @@ let package = Package(
             "Gateway",
             [
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
+                "Flags",
                 "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
                 "Platform", "S3Client",
                 "Sockets",

@@ -41,7 +41,7 @@ import Testing
         #""revoked": true"#, #""status": "Inactive""#, #""status": "disabled""#,
         #""Status": "off""#,
         #""state": "SUSPENDED""#, #""disabled": false, "disabled": true"#,
-        #""disabled": true, "buckets": []"#,
+        #""disabled": true, "buckets": []"#, #""banned": true"#, #""accountStatus": "off""#,
     ])
     func thePlainWaysDisableAKeyAndAreNoProblem(field: String) throws {
         for file in try atBothLevels(field) {
@@ -62,6 +62,8 @@ import Testing
         #""Actions": ["List"]"#, #""options": {"enabled": false}"#, #""rules": [{"paths": ["a"]}]"#,
         #""status": "pending""#, #""enabled": "later""#, #""expiration": "30.06.2027""#,
         #""expiration": "2027-02-30""#, #""expiration": 3600"#, #""expires_in": 60"#,
+        #""disbaled": true"#, #""enabeld": false"#, #""startDate": "2030-01-01""#,
+        #""homeDir": "a""#,
     ])
     func aRestrictionThatCannotBeObeyedSwitchesTheKeyOffAndIsQuoted(field: String) throws {
         for file in try atBothLevels(field) {
@@ -95,6 +97,8 @@ import Testing
         #""disabled": false"#, #""enabled": true"#, #""status": "Active""#, #""status": """#,
         #""expiration": 0"#,
         #""expiration": null"#, #""resources": null"#, #""policyNames": []"#,
+        #""accountStatus": "on""#, #""expires": false"#, #""expiration": "1970-01-01T00:00:00Z""#,
+        #""expiration": "0001-01-01T00:00:00Z""#,
     ])
     func aFieldThatLimitsNothingNeedsNoWord(field: String) throws {
         for file in try atBothLevels(field) {
@@ -125,6 +129,39 @@ import Testing
             #expect(file.keys.isEmpty && file.findings.map(\.kind) == [.switchedOff])
         }
         #expect(try read(text(identity: #""actions": ["Read"]"#)).keys.count == 1)
+    }
+
+    @Test(
+        arguments: [
+            (
+                #""name": "old", "credentials": [{"accessKey": "key", "secretKey": "s3cr3t"}]"#,
+                KeyFinding.Kind.switchedOff
+            ),
+            (
+                #""name": "old", "credentials": [{"accessKey": "key", "secretKey": "${GONE}"}]"#,
+                .switchedOff
+            ),
+            (#""name": "app""#, .switchedOff),
+            (
+                #""name": "app", "credentials": [{"accessKey": "key", "secretKey": "older"}]"#,
+                .ineffective
+            ),
+            (
+                #""name": "app", "credentials": [{"accessKey": "older", "secretKey": "older"}]"#,
+                .obeyed
+            ),
+        ] as [(String, KeyFinding.Kind)])
+    func aKeyThatAnotherEntryDisablesDoesNotWork(fields: String, kind: KeyFinding.Kind) throws {
+        let file = try read(text().dropLast(2) + #", {"disabled": true, \#(fields)}]}"#)
+        #expect(file.keys.isEmpty == (kind == .switchedOff))
+        #expect(file.findings.last?.kind == kind)
+    }
+
+    @Test(arguments: ["$SECRET", "%SECRET%"]) func anotherStyleOfVariableIsNamed(secret: String)
+        throws
+    {
+        let file = try read(text(secret: secret))
+        #expect(file.keys["key"]?.secret == secret && file.findings.map(\.kind) == [.ineffective])
     }
 
     @Test func variablesAreFilledInAndNeverWorkAsKeys() throws {

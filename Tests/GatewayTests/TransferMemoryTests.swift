@@ -28,15 +28,16 @@ import Testing
     }
 
     @Test func eachKindOfCallerGetsItsShareAndAllOfItReturns() {
-        #expect(exhaust(.anonymous).count == 512)
-        #expect(exhaust(.presigned(1)).count == 512)
-        #expect((1...9).flatMap { exhaust(.anonymous, "192.0.2.\($0)") }.count == 768)
-        #expect(exhaust(.signed(1)).count == 960)
+        #expect(exhaust(.anonymous).count == 448)
+        #expect(exhaust(.presigned(1)).count == 448)
+        #expect((1...9).flatMap { exhaust(.anonymous, "192.0.2.\($0)") }.count == 672)
+        #expect(exhaust(.signed(1)).count == 840)
         #expect(memory.used == 0)
     }
 
-    @Test func strangersWhoTakeAllTheyCanLeaveRoomForEveryoneElse() throws {
-        let held = [Claimant.Group.anonymous, .presigned(1)].flatMap { group in
+    @Test func callersWhoTakeAllTheyCanLeaveRoomForEveryoneElse() throws {
+        let held = [Claimant.Group.anonymous, .presigned(1), .signed(2), .signed(3)].flatMap {
+            group in
             (1...9).flatMap {
                 exhaust(group, "192.0.2.\($0)") + exhaust(group, "192.0.2.\($0)", size: 64 << 10)
             }
@@ -83,5 +84,28 @@ import Testing
         #expect(memory.used == chunk)
         #expect(try await body.read(chunk).readableBytes == 20)
         #expect(sender.used == [0, 1, 4, 1024, 512 << 10, 0, 16, 32])
+    }
+
+    /// Sends the beginning of a form, and notes the memory in use while the rest is awaited.
+    private final class StalledForm: RawBody {
+        private var beginning: ByteBuffer? = ByteBuffer(
+            string: "--b\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\n"
+                + String(repeating: "a", count: 10_000))
+        private let memory: TransferMemory
+        private(set) var used: UInt64 = 0
+
+        init(_ memory: TransferMemory) { self.memory = memory }
+
+        func next() -> ByteBuffer? {
+            used = memory.used
+            return beginning.take()
+        }
+    }
+
+    @Test func theFieldsOfAnUnfinishedFormCount() async {
+        let form = StalledForm(memory)
+        _ = try? await FormBody(
+            form, type: "multipart/form-data; boundary=b", waitingIn: share(.anonymous))
+        #expect(form.used >= 10_000 && memory.used == 0)
     }
 }

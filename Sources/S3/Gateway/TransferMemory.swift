@@ -4,7 +4,8 @@ import Metrics
 /// Limits the memory that a gateway's transfers hold, so that no caller can take all of it.
 ///
 /// A caller may hold only a multiple of what is still free. It therefore gets much of an idle
-/// gateway, and however many requests it makes, some memory is left for the next caller.
+/// gateway, and however many requests it makes, some memory is left for the next caller. Several
+/// such callers would leave next to nothing, so a reserve is kept for those who hold little.
 final class TransferMemory: Sendable {
     /// What one request holds, which returns when the request releases it.
     final class Share {
@@ -77,7 +78,7 @@ final class TransferMemory: Sendable {
 
     private struct State {
         // Each weight is the multiple of the free memory that one holder may have.
-        /// One address of a public group gets half of an idle gateway.
+        /// One address of a public group gets half of an idle gateway, apart from the reserve.
         private static let addressWeight: UInt64 = 1
         /// A public group gets three quarters.
         private static let publicWeight: UInt64 = 3
@@ -85,6 +86,8 @@ final class TransferMemory: Sendable {
         private static let keyWeight: UInt64 = 15
         /// Small transfers and uploads under way get more, so that large new ones cannot stop them.
         private static let favor: UInt64 = 4
+        /// What a group may always hold while the reserve lasts, which is enough for one chunk.
+        private static let leastAllowance: UInt64 = 2 << 20
 
         private(set) var used: UInt64 = 0
         private var groups: [Claimant.Group: UInt64] = [:]
@@ -94,8 +97,11 @@ final class TransferMemory: Sendable {
             -> Bool
         {
             guard used + count <= limit else { return false }
-            let room = (limit - used - count) * (isFavored ? Self.favor : 1)
+            let reserve = limit / 8
             let ofGroup = groups[claimant.group, default: 0] + count
+            if ofGroup <= max(reserve / 4, Self.leastAllowance) { return true }
+            guard used + count <= limit - reserve else { return false }
+            let room = (limit - reserve - used - count) * (isFavored ? Self.favor : 1)
             guard claimant.isPublic else { return ofGroup <= room * Self.keyWeight }
             return ofGroup <= room * Self.publicWeight
                 && addresses[claimant, default: 0] + count <= room * Self.addressWeight

@@ -29,7 +29,8 @@ struct GatewayHealth {
 
     func issues(master: String) -> [HealthIssue] {
         (absences(master: master) + [
-            failedReloads, differentKeys, findings(.switchedOff), findings(.ineffective), tokenKeys,
+            failedReloads, differentKeys, unknownKeys, findings(.switchedOff),
+            findings(.ineffective), tokenKeys,
             failures,
         ]).filter { !$0.reasons.isEmpty }
     }
@@ -103,6 +104,19 @@ struct GatewayHealth {
             remedy:
                 "A key that you have revoked may still work on some of them. Give all gateways the same key "
                 + "file, which they read by themselves, and the same values of the variables in it."
+        )
+    }
+
+    private var unknownKeys: HealthIssue {
+        let present = view.gateways.filter { !$0.state.isGone }
+        let silent = present.count > 1 ? present.filter { $0.report == nil } : []
+        return HealthIssue(
+            .note, "The keys of the S3 gateways have not been compared",
+            reasons: silent.map {
+                "\($0.address) \($0.state == .up ? "runs release 0.6" : "has not reported to this leader yet")"
+            }.limited,
+            remedy:
+                "A gateway of release 0.6 also accepts some keys that later ones refuse, so upgrade it soon."
         )
     }
 

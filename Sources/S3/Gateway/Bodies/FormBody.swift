@@ -10,9 +10,15 @@ final class FormBody: RawBody {
     private var parser: MultipartParser
     private var hasEnded = false
     private(set) var fields = Fields()
+    /// Pays for the fields while more of them are awaited, since anybody can send them and then stall.
+    private var waitingShare: TransferMemory.Share?
+    /// The bytes that have arrived since ``waitingShare`` has last paid.
+    private var unpaid: UInt64 = 0
 
-    /// Reads up to the file.
-    init(_ raw: any RawBody, type: String) async throws {
+    /// Reads up to the file, and then releases the `share`.
+    init(_ raw: any RawBody, type: String, waitingIn share: TransferMemory.Share? = nil)
+        async throws
+    {
         guard MultipartParser.isForm(type.utf8.span),
             let boundary = MultipartParser.boundary(in: type.utf8.span)
         else {
@@ -21,6 +27,8 @@ final class FormBody: RawBody {
         self.raw = raw
         parser = MultipartParser(boundary: boundary)
         parser.readsAllFieldNames = true
+        waitingShare = share
+        defer { waitingShare = nil }
         var found: [(name: String, value: [UInt8])] = []
         var size = 0
         while size <= Self.fieldsLimit, found.count <= Fields.limit {
@@ -74,7 +82,10 @@ final class FormBody: RawBody {
             } catch {
                 throw Self.malformed(error)
             }
+            // The parser and the fields each have a copy.
+            try waitingShare?.take(2 * exchange(&unpaid, with: 0))
             guard let piece = try await raw.next() else { throw Self.malformed(.unexpectedEnd) }
+            unpaid = UInt64(piece.readableBytes)
             parser.feed(piece)
         }
     }

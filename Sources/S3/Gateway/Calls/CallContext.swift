@@ -83,7 +83,9 @@ final class CallContext {
 
     /// Reads a form up to its file, and verifies its policy, if it has one.
     func authenticateForm(for bucket: BucketName) async throws {
-        let body = try await FormBody(stream, type: call["content-type"] ?? "")
+        let body = try await FormBody(
+            stream, type: call["content-type"] ?? "",
+            waitingIn: TransferMemory.Share(of: shared.memory, for: memory.claimant))
         try call.adopt(body.fields)
         let policy = try FormPolicy(body.fields, for: bucket, keys, now: now)
         try accept(policy?.identity, isPresigned: true, now: now)

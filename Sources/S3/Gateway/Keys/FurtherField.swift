@@ -1,3 +1,4 @@
+import Flags
 import Model
 
 /// What a field of an identity or credential means, if it is none of those that grant access.
@@ -15,15 +16,18 @@ enum FurtherField: Equatable {
     /// The field seems to only describe the key.
     case remark
 
-    private static let enablingNames: Set = ["enabled", "enable", "active", "activated", "valid"]
+    private static let enablingNames: Set = [
+        "enabled", "enable", "active", "activated", "valid", "ok",
+    ]
     private static let disablingNames: Set = [
         "disabled", "disable", "inactive", "deactivated", "revoked", "suspended", "locked",
-        "blocked", "deleted", "expired",
+        "blocked", "deleted", "expired", "banned", "archived", "retired", "frozen", "paused",
+        "compromised", "obsolete",
     ]
-    private static let statusNames: Set = ["status", "state"]
+    private static let statusNames: Set = ["status", "state", "accountstatus"]
     private static let expiryNames: Set = [
         "expiration", "expirationdate", "expirationtime", "expires", "expiresat", "expireson",
-        "expireat", "expiry", "expirydate", "validuntil", "notafter",
+        "expireat", "expiry", "expirydate", "validuntil", "notafter", "exp",
     ]
 
     /// The parts of a name that suggest a limit, wherever they occur.
@@ -41,7 +45,8 @@ enum FurtherField: Equatable {
         "directory", "directories", "domain", "duration", "effect", "end", "except", "folder",
         "host", "ip", "lock", "locked", "max", "method", "mfa", "mode", "network", "not", "off",
         "only", "operation", "origin", "path", "read", "right", "ro", "role", "state", "status",
-        "subnet", "ttl", "until",
+        "subnet", "ttl", "until", "cap", "chroot", "dir", "immutable", "mask", "nbf", "root",
+        "start",
     ]
     /// The words that make a name a remark if it begins with one, as `lastAccess` does.
     private static let describingStarts: Set = [
@@ -86,14 +91,17 @@ enum FurtherField: Equatable {
         let text = expiry.text?.lowercased().trimming(while: \.isWhitespace)
         let number =
             if case .number(let number) = expiry { number } else { text.flatMap(Double.init) }
-        // SeaweedFS writes 0 for a key that never expires.
-        if number == 0 || text == "" || text == "never" {
+        let date = text.flatMap(Self.second)
+        // For a key that never expires, SeaweedFS writes 0, MinIO the year 1970, and Go the year 1.
+        if number == 0 || text == "" || text == "never" || expiry == .flag(false)
+            || (date ?? 1) <= 0
+        {
             self = .enabled
         } else if let number, (1e9..<1e14).contains(number) {
             // No key lasts until the year 5138, so a larger number counts milliseconds.
             self = .expires(Int64(number < 1e11 ? number : number / 1000))
         } else {
-            self = text.flatMap(Self.second).map(Self.expires) ?? .restriction
+            self = date.map(Self.expires) ?? .restriction
         }
     }
 
@@ -137,7 +145,11 @@ enum FurtherField: Equatable {
         let isDescribing = has(words.prefix(1), among: describingStarts)
         guard !has(words.suffix(1), among: describingEnds), !isDescribing else { return false }
         let name = words.joined()
-        return has(words, among: limitingWords) || limitingStems.contains { name.contains($0) }
+        let isMisspelled = ["disabled", "enabled", "expires", "revoked", "status"].contains {
+            Spelling.distance(String(name.prefix(16)), $0) <= 1
+        }
+        return isMisspelled || has(words, among: limitingWords)
+            || limitingStems.contains { name.contains($0) }
             || holdsLimit(field.value)
     }
 

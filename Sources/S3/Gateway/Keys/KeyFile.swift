@@ -26,6 +26,10 @@ struct KeyFile {
     private(set) var anonymous = Identity.nobody
     private(set) var findings: [KeyFinding] = []
     private let environment: (String) -> String?
+    /// The credentials that the file disables, which another entry must not bring back.
+    private var revoked: [(accessKey: String, secret: String?, place: String)] = []
+    /// The disabled identities that have no credentials, and so can only mean a namesake.
+    private var revokedNames: Set<String> = []
 
     init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
         self.environment = environment
@@ -49,6 +53,35 @@ struct KeyFile {
             anonymous = identity
             guard exchange(&hasAnonymous, with: true) else { continue }
             note(.ineffective, #"identity "anonymous" occurs again, and only the last one counts"#)
+        }
+        switchOffRevokedTwins()
+    }
+
+    /// Switches off the keys that one entry enables and another disables.
+    private mutating func switchOffRevokedTwins() {
+        for (accessKey, secret, place) in revoked {
+            guard let key = keys[accessKey] else { continue }
+            // An operator who rotates a secret may keep the old one in a disabled credential.
+            guard secret == nil || secret == key.secret else {
+                note(
+                    .ineffective,
+                    "\(place) is disabled, but its accessKey works with another secretKey")
+                continue
+            }
+            keys[accessKey] = nil
+            note(
+                .switchedOff,
+                "\(place) is switched off, because the file both enables and disables it")
+        }
+        for name in revokedNames.sorted() {
+            let twins = keys.filter { $0.value.identity.name == name }.keys
+            guard !twins.isEmpty else { continue }
+            for accessKey in twins { keys[accessKey] = nil }
+            disabledKeys.formUnion(twins)
+            note(
+                .switchedOff,
+                "identity \(name.shown) is switched off, because the file both enables and disables it"
+            )
         }
     }
 
@@ -101,6 +134,7 @@ struct KeyFile {
             try add(credential, to: identity, isOn: standing.isOn, "key \(index + 1) of \(place)")
         }
         guard name != Identity.nobody.name else { return identity }
+        if credentials.isEmpty, !standing.isOn { revokedNames.insert(name) }
         if credentials.isEmpty, standing.isOn {
             note(
                 .ineffective,
@@ -188,8 +222,18 @@ struct KeyFile {
         }
         guard standing.isOn, templates.count == written.count else {
             // The variables of a revoked key may be gone.
-            disabledKeys.insert((try? KeyTemplate(written[0])?.filled(from: environment)) ?? "")
+            let filled = written.map { try? KeyTemplate($0)?.filled(from: environment) }
+            guard let accessKey = filled[0] else { return }
+            disabledKeys.insert(accessKey)
+            revoked.append((accessKey, filled[1], place))
             return
+        }
+        if written.contains(where: {
+            $0.wholeMatch(of: /\$[A-Z_][A-Z0-9_]*|%[A-Z_][A-Z0-9_]*%/) != nil
+        }) {
+            note(
+                .ineffective,
+                "\(place) looks like a variable, but is used as written: write ${NAME}")
         }
         let accessKey = try key(from: templates[0], place)
         var identity = owner
