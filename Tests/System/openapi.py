@@ -20,13 +20,13 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/lib"))
 sys.path.insert(0, str(ROOT / "Tests/System/lib"))
 import private_network
+import python_tools
 from api_description import PATH, Object, load, objects, operations
 from harness import LOOPBACK, Client, Scratch, assign, base_parser, fail, find_weed, say, seeded, upload
 from masters import Server, wait_until
 from skips import skip
 
 PACKAGES = "schemathesis==4.32.5 hypothesis==6.179.0 openapi-python-client==0.29.1"
-TOOLS = ROOT / ".build-openapi"
 PORTS = {"master": 9333, "volume": 8080}
 NODES = [f"{LOOPBACK}:{port}" for port in (8080, 8081, 8082)]
 KEYS = '[jwt.signing]\nkey = "write"\nexpires_after_seconds = 600\n[jwt.signing.read]\nkey = "read"\n'
@@ -52,18 +52,6 @@ def after_call(context, case, response):
 """
 WAIT_SECONDS = 60
 FUZZ_SECONDS = 1200
-
-
-def enter_tools() -> None:
-    """Installs the tools if necessary, and restarts this script with their interpreter."""
-    stamp = TOOLS / "installed"
-    if not stamp.exists() or stamp.read_text() != PACKAGES:
-        subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
-        subprocess.run([TOOLS / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES.split()], check=True)
-        stamp.write_text(PACKAGES)
-    if Path(sys.prefix) != TOOLS:
-        environment = {**os.environ, "PATH": f"{TOOLS}/bin:{os.environ['PATH']}", "no_proxy": "*"}
-        os.execve(TOOLS / "bin/python", [TOOLS / "bin/python", *sys.argv], environment)
 
 
 def description(server: str) -> Object:
@@ -312,7 +300,7 @@ def main() -> None:
     parser.add_argument("--examples", type=int, default=100, help="random requests for each operation; 0 leaves fuzzing out")
     options = parser.parse_args()
     weed = find_weed(options.weed)
-    enter_tools()
+    python_tools.enter("openapi", PACKAGES)
     if not private_network.enter():
         return skip("openapi", "it needs a network namespace")
     base, seed = Path(Scratch(options, "openapi").path), seeded(options.seed, "openapi")
