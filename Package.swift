@@ -2,13 +2,15 @@
 import PackageDescription
 
 /// Every target builds with these.
-///
-/// Warnings are not errors here, because each release of Swift has others. `tools/test` fails on them.
-let strict: [SwiftSetting] = [
-    .strictMemorySafety(),
+let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
+
+/// The project's settings.
+///
+/// Warnings are not errors here, because each release of Swift has others. `tools/test` fails on them.
+let strict = [SwiftSetting.strictMemorySafety()] + language
 
 /// A target with the project's settings, by its path under `Sources/`, which ends in its name.
 func library(_ path: String, _ dependencies: [Target.Dependency], _ settings: SwiftSetting...)
@@ -293,6 +295,10 @@ let package = Package(
             ], path: "Tests/Simulation/Cluster", swiftSettings: strict),
         tests(
             "ClusterTests", ["Allocation", "CatalogSupport", "Cluster", "Model", "ReplicaControl"]),
+        .testTarget(
+            name: "ConsensusSimulationTests",
+            dependencies: ["Allocation", "Locks", "Model", "Raft", "RaftSupport"],
+            path: "Tests/Simulation/Masters", swiftSettings: strict),
         tests("DigestsTests", ["Digests"]),
         tests(
             "ErasureTests",
@@ -373,9 +379,9 @@ let package = Package(
         .testTarget(
             name: "SimulationTests",
             dependencies: [
-                "Allocation", "Bytes", "DiskSupport", "Locks", "Log", "Model", "Needles",
-                "Platform", "Raft", "RaftSupport", "TestSupport",
-            ], path: "Tests/Simulation", exclude: ["Cluster", "Years"], swiftSettings: strict),
+                "Bytes", "DiskSupport", "Locks", "Log", "Model", "Needles", "Platform",
+                "TestSupport",
+            ], path: "Tests/Simulation/Engine", swiftSettings: strict),
         tests("SocketsTests", ["Bytes", "Locks", "Platform", "Sockets", "TestSupport"]),
         tests(
             "VolumeTests",
@@ -424,6 +430,35 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// The fuzzer needs its own build of every module that an input reaches, so its program exists only
+// when `tools/dev/fuzz` asks for it. The other modules keep their settings, which build faster.
+if Context.environment["WEED_TARGETS"] == "Fuzz" {
+    let sanitizers = "-sanitize=fuzzer,address"
+    let instrumented = SwiftSetting.unsafeFlags([sanitizers, "-O", "-enable-testing"])
+    let reached: Set = [
+        "Access", "Allocation", "Bytes", "Digests", "Erasure", "Gateway", "HTTPClient",
+        "HTTPServer", "LMDB",
+        "Log", "Metrics", "Model", "Needles", "Platform", "Raft", "RaftNode", "S3Client", "Volume",
+        "WireMessages",
+    ]
+    var dependencies: [Target.Dependency] = []
+    for target in package.targets {
+        if reached.contains(target.name) { target.swiftSettings?.append(instrumented) }
+        if target.name == "CPosix" {
+            target.cSettings = [.unsafeFlags(["-fsanitize=fuzzer-no-link,address", "-O2"])]
+        }
+        guard target.name == "FuzzTests" else { continue }
+        dependencies = target.dependencies.filter {
+            if case .byNameItem("TestSupport", _) = $0 { false } else { true }
+        }
+    }
+    package.targets.append(
+        .executableTarget(
+            name: "Fuzz", dependencies: dependencies, path: "Fuzz/Driver",
+            swiftSettings: language + [instrumented],
+            linkerSettings: [.unsafeFlags([sanitizers, "-use-ld=lld"])]))
+}
 
 // SwiftPM builds every target even for one test. WEED_TARGETS, a list with commas, reduces the
 // package to those targets and their dependencies.

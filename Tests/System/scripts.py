@@ -2,7 +2,6 @@
 """Tests which binary the scripts choose, refuse and publish. It needs no build: the programs that they call are stand-ins."""
 
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -185,22 +184,6 @@ class Publish(Checkout):
             (self.root / path).write_text((self.root / path).read_text().replace("1.2.3", "1.2.30"))
             self.assertIn(path, self.call("dev/publish", "v1.2.3", code=1))
         self.assertFalse((self.root / "calls").exists())
-
-
-class SmallPackages(unittest.TestCase):
-    """Only the system suite builds these packages, so a new import would break them unnoticed."""
-
-    def test_each_target_depends_on_the_modules_that_it_imports(self):
-        modules = {path.name for top in ("Sources", "Tests/Support") for path in (ROOT / top).rglob("*") if path.is_dir()}
-        for script in "tools/lib/masters_package.py", "tools/dev/mutants":
-            targets = re.findall(r'\.(target|testTarget)\(\s*name: "(\w+)"(.*?)\),\n', (ROOT / script).read_text(), re.DOTALL)
-            self.assertIn("Raft", [name for _, name, _ in targets])
-            for kind, name, rest in targets:
-                path = re.search(r'path: "(.*?)"', rest)
-                folder = ROOT / (path[1] if path else f"{'Sources' if kind == 'target' else 'Tests'}/{name}")
-                self.assertTrue(folder.is_dir(), folder)
-                imported = {module for file in folder.rglob("*.swift") for module in re.findall(r"(?m)^[@\w ]*import (\w+)$", file.read_text())}
-                self.assertLessEqual(imported & modules, set(re.findall(r'"(\w+)"', rest)), f"{name} in {script}")
 
 
 if __name__ == "__main__":

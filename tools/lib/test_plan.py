@@ -21,9 +21,9 @@ LAST_RELEASE = "1014c485"
 RELEASE_BEFORE_BUCKETS = "3a88cd4b"
 
 # These targets take the longest to compile or to run, so the quick suite leaves them to the full one.
-LONG_TARGETS = {"ClusterSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests", "YearsSimulationTests"}
+LONG_TARGETS = {"ClusterSimulationTests", "ConsensusSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests", "YearsSimulationTests"}
 # These targets only compute, so they may get the processor as late as the background does.
-COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "FuzzTests", "RaftTests", "SimulationTests", "YearsSimulationTests"}
+COMPUTING_TARGETS = {"BytesTests", "ClusterSimulationTests", "ConsensusSimulationTests", "FuzzTests", "RaftTests", "SimulationTests", "YearsSimulationTests"}
 # These targets use the processor for a fraction of their time.
 WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 # The tests of these targets wait for timers and for each other's work, which a slow machine has no time for in parallel.
@@ -162,7 +162,7 @@ def full() -> list[Step]:
         Step("library", "tools/lib/swift-build --product shelf && Tests/System/library.py Example Catalog", (*BUILT, *TESTS_BUILT), Lane.SIDE),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
-        simulation("simulate-masters", "--masters 1 50", "SimulationTests"),
+        simulation("simulate-masters", "--masters 1 50", "ConsensusSimulationTests"),
         simulation("simulate-cluster", "--cluster 1 10", "ClusterSimulationTests"),
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             PROCESS_TARGET: swift_tests(rf"^{PROCESS_TARGET}\.")}, targets=(PROCESS_TARGET,)),
