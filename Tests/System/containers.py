@@ -32,12 +32,11 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import deploy
 from deploy import ROOT, WEED, Host, Lab, curl, kubelet, skip
+from releases import RELEASES, since
 
 CHART, ALL_OPTIONS = ROOT / "deploy/helm/weed", ROOT / "Tests/Fixtures/chart-values.yaml"
 NAME_LAG_SECONDS = 30
-# These are the releases that had a chart.
 TIER_VALUES = "tier.secretName=bucket-keys,tier.caSecret=store-ca,tier.prune.secretName=delete-keys"
-RELEASED_CHARTS = {"0.4.0": "1014c485", "0.5.0": "3a88cd4b"}
 PROGRAMS = {
     "names": ["helm"],
     "reuse": ["helm", "git"],
@@ -112,8 +111,9 @@ def check_reuse(scratch):
     chart = Path(shutil.copytree(CHART, scratch / "weed"))
     (chart / "values.yaml").write_text("")
     assert render(chart) == render(CHART), "a value that a release lacks does not get its default"
-    for version, commit in RELEASED_CHARTS.items():
-        (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{commit}:deploy/helm/weed/values.yaml"))
+    # The releases before 0.4 had no chart.
+    for version in since("0.4.0"):
+        (chart / "values.yaml").write_text(run("git", "-C", ROOT, "show", f"{RELEASES[version]}:deploy/helm/weed/values.yaml"))
         assert ("-whiteList=10.0.0.0/8,127" in render(chart)) == (version == "0.4.0"), f"the white list of {version} has changed"
         render(chart, "-f", ALL_OPTIONS)
         assert "8333" not in render(chart), f"an upgrade from {version} starts a gateway"

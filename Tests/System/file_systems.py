@@ -2,7 +2,7 @@
 """Fills a disk with ext4, XFS and btrfs, frees it by deletes and the automatic vacuum, and fills it again.
 
 XFS and btrfs must hold about as much as ext4, as a share of the space that the empty file system offers. So must a disk
-that the last release has filled. WEED_BINARY names the binary, and OLD_WEED that of the last release. The disks are
+that release 0.4 has filled. WEED_BINARY names the binary, and OLD_WEED that of 0.4. The disks are
 images in a mount namespace of this script's own, which needs root.
 """
 
@@ -193,7 +193,7 @@ def main():
     if old:
         trials += [(kind, used_disk) for kind, _ in trials[1:]]
     else:
-        skip("disks that the last release has filled", "OLD_WEED names no binary")
+        skip("disks that release 0.4 has filled", "OLD_WEED names no binary")
     expected, faults = None, []
     for kind, trial in trials:
         title = f"{kind}, {trial.__name__.replace('_', ' ')}"

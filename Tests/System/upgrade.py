@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a cluster of the last release under load, server by server, rolls it back, and upgrades it again.
+"""Upgrades a cluster of an earlier release under load, server by server, rolls it back, and upgrades it again.
 
 The cluster has a replicated and an erasure-coded volume. OLD_WEED names the older binary, and WEED_BINARY the new one.
 The servers use free ports on loopback.

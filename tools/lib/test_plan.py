@@ -7,18 +7,12 @@ import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+import releases
 import skips
 import test_index
 from test_runner import Lane, Step
 
 ROOT = Path(__file__).resolve().parents[2]
-
-# The upgrade checks start from these releases.
-EARLIER_RELEASE = "de21006"
-CATALOG_RELEASE = "1ff4f88"
-ERASURE_RELEASE = "f1ba986d"
-LAST_RELEASE = "1014c485"
-RELEASE_BEFORE_BUCKETS = "3a88cd4b"
 
 # These targets take the longest to compile or to run, so the quick suite leaves them to the full one.
 LONG_TARGETS = {"ClusterSimulationTests", "ConsensusSimulationTests", "FuzzTests", "MasterTests", "SimulationTests", "VolumeTests", "YearsSimulationTests"}
@@ -223,6 +217,11 @@ def full() -> list[Step]:
     ]
 
 
+def earlier(release: str) -> str:
+    """The command that builds an earlier release once, and prints its binary; the checks of the oldest ones need an optimized build."""
+    return f"tools/dev/build-release {'--quick ' * (release in releases.since('0.3.0'))}{releases.RELEASES[release]}"
+
+
 def system() -> list[Step]:
     release = "true" if os.environ.get("WEED_BINARY") else "tools/build"
     binary = ".build/release/weed"
@@ -244,11 +243,8 @@ def system() -> list[Step]:
         Step("setup", "tools/setup --system", prepares=True),
         Step("release", release, ("setup",), prepares=True),
         SEAWEEDFS,
-        Step("earlier-release", f"tools/dev/build-release {EARLIER_RELEASE} && tools/dev/build-release {CATALOG_RELEASE}",
-             ("setup",), Lane.BACKGROUND, prepares=True),
-        Step("recent-releases", f"tools/dev/build-release --quick {ERASURE_RELEASE} && tools/dev/build-release --quick {LAST_RELEASE}"
-             f" && tools/dev/build-release --quick {RELEASE_BEFORE_BUCKETS}",
-             ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("earlier-release", f"{earlier('de21006')} && {earlier('0.2.0')}", ("setup",), Lane.BACKGROUND, prepares=True),
+        Step("recent-releases", " && ".join(map(earlier, releases.since("0.3.0"))), ("setup",), Lane.BACKGROUND, prepares=True),
         Step("build-fuzzer", "tools/dev/fuzz 0", ("setup",), Lane.BACKGROUND, prepares=True),
         Step("simulate-masters", "tools/dev/simulate --masters 1 5000", ("setup",), Lane.BACKGROUND),
         Step("simulate-cluster", "tools/dev/simulate --cluster 1 1000", ("release",), Lane.BACKGROUND),
@@ -268,14 +264,14 @@ def system() -> list[Step]:
         *process_checks(binary, ("release", SEAWEEDFS.name), {
             "interop": "Tests/System/interop", "takeover": "Tests/System/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
         *process_checks(binary, ("release", "earlier-release"), {
-            "upgrade-check": f"OLD_WEED=$(tools/dev/build-release {EARLIER_RELEASE}) Tests/System/upgrade-check",
-            "upgrade-check-0.2": f"OLD_WEED=$(tools/dev/build-release {CATALOG_RELEASE}) Tests/System/upgrade-check --has-catalog"}),
+            "upgrade-check": f"OLD_WEED=$({earlier('de21006')}) Tests/System/upgrade-check",
+            "upgrade-check-0.2": f"OLD_WEED=$({earlier('0.2.0')}) Tests/System/upgrade-check --has-catalog"}),
         *process_checks(binary, ("release", "recent-releases"), {
-            "file_systems": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/file_systems.py",
-            "backup_reports": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/backup_reports.py",
-            "upgrade": f"OLD_WEED=$(tools/dev/build-release --quick {LAST_RELEASE}) Tests/System/upgrade.py",
-            "s3_rules": f"OLD_WEED=$(tools/dev/build-release --quick {RELEASE_BEFORE_BUCKETS}) Tests/System/s3_rules.py",
-            "upgrade-0.3": f"OLD_WEED=$(tools/dev/build-release --quick {ERASURE_RELEASE}) Tests/System/upgrade.py"}),
+            # Each of these three needs the last release that lacks a feature.
+            "file_systems": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/file_systems.py",
+            "backup_reports": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/backup_reports.py",
+            "s3_rules": f"OLD_WEED=$({earlier('0.5.0')}) Tests/System/s3_rules.py",
+            **{f"upgrade-{release}": f"OLD_WEED=$({earlier(release)}) Tests/System/upgrade.py" for release in releases.since("0.3.0")}}),
         Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
