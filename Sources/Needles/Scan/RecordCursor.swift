@@ -329,6 +329,7 @@ struct RecordCursor: Sendable {
         let isOrdered = isUnsynced && (unsynced?.start ?? 0) > data.superBlock.firstRecord
         let since = isOrdered ? lastAppend : RecordScanner.earliestTime
         let distance = (known?.next ?? end) - position
-        return try scanner.resynchronise(since: since, distance: distance)?.offset ?? known?.next
+        return try RecordSearch.offset(after: &scanner, since: since, distance: distance)
+            ?? known?.next
     }
 }

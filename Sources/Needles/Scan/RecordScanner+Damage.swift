@@ -71,7 +71,7 @@ extension RecordScanner {
             if let fault = footer.fault, fault.changedByte != nil {
                 return damaged(fault.corrected(header), .metaCRC)
             }
-            if let size = try sizeByLaterRecords(header) {
+            if let size = try CoveredRecords.shortenedSize(of: header, in: &self) {
                 header.size = size
                 return damaged(header, .length)
             }
@@ -92,7 +92,8 @@ extension RecordScanner {
         return try dataRange(position, header) != nil
     }
 
-    private func fits(_ header: RecordHeader) -> Bool {
+    /// Returns whether a record with this header at the position would end within the file.
+    func fits(_ header: RecordHeader) -> Bool {
         header.isPlausible && data.length(size: header.size) <= end - position
     }
 
@@ -191,29 +192,6 @@ extension RecordScanner {
                 stored: stored, for: try data.checksum(at: start, length: UInt64(length)))
         else { return nil }
         return UInt32(size)
-    }
-
-    /// Shortens the size of the record at `position` if it covers intact records, and ends with one.
-    ///
-    /// The records inside a stored file cannot lead to that end, because the file's own footer
-    /// follows them. A size that fits the data size is too large by at most the longest fields,
-    /// which bounds the search. Padding leaves the result uncertain by up to seven bytes.
-    mutating func sizeByLaterRecords(_ stored: RecordHeader) throws(NeedleError) -> UInt32? {
-        guard data.version >= 2, stored.size > 0, fits(stored),
-            try dataRange(position, stored) != nil
-        else { return nil }
-        let storedEnd = position + data.length(size: stored.size)
-        let largestExcess = min(UInt32(Record.longestFields), stored.size - 1) / 8 * 8
-        for excess in stride(from: largestExcess, to: 0, by: -8) {
-            var next = storedEnd - UInt64(excess)
-            while next < storedEnd, let later = try header(at: next), later.isPlausible,
-                data.length(size: later.size) <= storedEnd - next, try isLaterRecord(at: next)
-            {
-                next += data.length(size: later.size)
-            }
-            if next == storedEnd { return stored.size - excess }
-        }
-        return nil
     }
 
     /// Returns whether correcting one byte of the data size makes the data match its checksum.

@@ -119,7 +119,7 @@ struct RecordScanner {
             }
             if record.fault?.changedByte != nil { return .damage(reason: MetaCRCFault.text) }
             position = record.end
-            if record.metaCRC == .own { newestTime = max(newestTime, record.appendedAt) }
+            if record.metaCRC == .own { noteAppend(at: record.appendedAt) }
         }
         return step
     }
@@ -149,111 +149,8 @@ struct RecordScanner {
         return torn.filter { $0 + UInt64(RecordHeader.length) <= offset }
     }
 
-    /// Searches up to `distance` bytes past damage for an aligned, valid record, and moves to it.
-    ///
-    /// Random bytes can look like a record without data, so a candidate also needs a plausible
-    /// append time: not before `since`, and not in the future.
-    mutating func resynchronise(
-        since: UInt64, distance: UInt64 = .max
-    ) throws(NeedleError) -> ScannedRecord? {
-        newestTime = max(newestTime, since)
-        let latest = latestTime
-        let limit = distance > end - position ? end : position + distance
-        var checksums = RangeChecksums(data.file, from: position)
-        for next in try likelyEnds() where next < limit {
-            if let record = try plausible(next, since, latest, &checksums),
-                try !hasLaterRecord(endingAt: next)
-            {
-                position = record.offset
-                return record
-            }
-        }
-        var candidate = position + 8
-        while candidate + UInt64(RecordHeader.length) <= limit {
-            if let record = try plausible(candidate, since, latest, &checksums) {
-                position = record.offset
-                return record
-            }
-            candidate += 8
-        }
-        return nil
-    }
-
-    /// Returns the possible ends of the damaged record at `position`, from its two length fields.
-    ///
-    /// Trying these offsets first avoids mistaking the content of a stored file for records.
-    private mutating func likelyEnds() throws(NeedleError) -> [UInt64] {
-        guard let header = try header(at: position) else { return [] }
-        var ends: [UInt64] = []
-        if header.isPlausible {
-            let size = try sizeByLaterRecords(header) ?? header.size
-            ends.append(position + data.length(size: size))
-        }
-        if let size = try sizeByChecksum(at: position) {
-            ends.insert(position + data.length(size: size), at: 0)
-        }
-        return ends
-    }
-
-    /// Returns whether a changed size of the record at `position` only happens to lead to `offset`.
-    ///
-    /// The content of a stored file cannot end there, because the file's own footer follows it.
-    private mutating func hasLaterRecord(endingAt offset: UInt64) throws(NeedleError) -> Bool {
-        guard let damaged = try header(at: position), try dataRange(position, damaged) == nil
-        else { return false }
-        for start in stride(from: position + 8, to: offset, by: 8) {
-            guard let header = try header(at: start), header.isPlausible,
-                start + data.length(size: header.size) == offset
-            else { continue }
-            if try isLaterRecord(at: start) { return true }
-        }
-        return false
-    }
-
-    /// Returns whether an intact record begins at an offset that a damaged size covers.
-    mutating func isLaterRecord(at offset: UInt64) throws(NeedleError) -> Bool {
-        guard case .record(let record) = try examine(offset) else { return false }
-        if record.header.size > 0 { return true }
-        // Zeros at the end of a file's data, with the file's footer, look like a delete. SeaweedFS
-        // may store the deleted file's checksum in a tombstone, so only its padding tells them apart.
-        return isPossible(record.appendedAt) && (record.checksum == 0 || record.metaCRC == .foreign)
-    }
-
-    private mutating func plausible(
-        _ offset: UInt64, _ since: UInt64, _ until: UInt64, _ checksums: inout RangeChecksums
-    ) throws(NeedleError) -> ScannedRecord? {
-        // The size field alone rules out nearly every offset.
-        guard let header = try header(at: offset), header.isPlausible,
-            data.length(size: header.size) <= end - offset,
-            try isRight(offset, header, &checksums),
-            case .record(let record) = try examine(offset)
-        else { return nil }
-        if version == 3 {
-            // Accept a future time if checksum and metadata CRC are valid: the clock may have been
-            // wrong.
-            let isProven = record.metaCRC == .own && record.header.size > 0
-            guard isProven || record.appendedAt <= until,
-                record.appendedAt >= RecordScanner.earliestTime,
-                try !rejects(record, since: since), record.fault?.changedByte == nil
-            else { return nil }
-            return record.appendedAt >= since ? record : nil
-        }
-        return record.header.size > 0 ? record : nil
-    }
-
-    /// Checks the data checksum of a candidate record cheaply, using cached range checksums.
-    private mutating func isRight(
-        _ offset: UInt64, _ header: RecordHeader, _ checksums: inout RangeChecksums
-    ) throws(NeedleError) -> Bool {
-        guard header.size > 0 else { return true }
-        guard let (start, length) = try dataRange(offset, header) else { return false }
-        let footer = offset + UInt64(RecordHeader.length) + UInt64(header.size)
-        let found = try readBuffer(data.file, at: footer, count: 4)
-        guard let stored = found.getInteger(at: 0, as: UInt32.self),
-            let crc = try checksums.checksum(at: start, length: length)
-        else { return false }
-        return Record.isRight(stored: stored, for: crc)
-    }
+    /// Notes the append time of a record, beyond which ``latestTime`` then lies.
+    mutating func noteAppend(at time: UInt64) { newestTime = max(newestTime, time) }
 
     @inline(__always)
     mutating func header(at offset: UInt64) throws(NeedleError) -> RecordHeader? {
@@ -330,7 +227,7 @@ struct RecordScanner {
     /// zeroed metadata CRC looks like SeaweedFS's padding, so the tear is detected from the time
     /// instead: the zeroed bytes make it earlier than `since`, the earliest time that the record
     /// can have.
-    private mutating func rejects(
+    mutating func rejects(
         _ record: ScannedRecord, since: UInt64 = 0
     ) throws(NeedleError) -> Bool {
         // Before version 3, a metadata CRC cannot be distinguished from SeaweedFS's padding.
