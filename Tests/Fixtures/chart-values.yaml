@@ -1,4 +1,4 @@
-# Turns on every option of the Helm chart, for Tests/System/containers.py.
+# Turns on every option of the Helm chart, for Tests/System/operations/containers.py.
 image: {tag: test, pullSecrets: [registry]}
 master: {storageClass: fast, nodeSelector: {role: storage}, extraArgs: [-volumeSizeLimitMB=64]}
 volume:

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Images
 
-/// A processor with one fake worker; the real one is tested by `Tests/System/images.py`.
+/// A processor with one fake worker; the real one is tested by `Tests/System/clients/images.py`.
 private final class Bench: Sendable {
     final class Recorder: Sendable {
         let lines = Mutex<[String]>([])

@@ -91,7 +91,7 @@ import Testing
             try previewFiles(kept: kept, deleted: deleted, lost: lost)
             try previewAdministration(first, second)
             try previewObstacles(second, fid: kept)
-            // Tests/System/mirror.py has the dry runs that need two sites.
+            // Tests/System/sites/mirror.py has the dry runs that need two sites.
             let peer = "-peer=\(cluster.address)"
             try preview("mirror follow", peer, says: "the same cluster", code: 1)
             try preview("mirror promote", "-force", says: "not part of a mirror", code: 1)
@@ -165,10 +165,10 @@ import Testing
         try preview("volume vacuum", "-garbageThreshold=0", says: "would be vacuumed")
         try preview("volume move", "-to=\(first) 2", says: "from \(second) to \(first)")
         try preview("volume encode", "1", says: "10+4", code: 1)
-        // Tests/System/tier.py has the dry runs that need a store.
+        // Tests/System/sites/tier.py has the dry runs that need a store.
         try preview("volume tier", "1", says: "has no object store", code: 1)
         try preview("tier prune", "", says: "no object store", code: 78)
-        // Tests/System/s3.py has the dry runs that need a bucket.
+        // Tests/System/s3/s3.py has the dry runs that need a bucket.
         for command in ["sweep", "check", "delete"] {
             try preview("bucket \(command)", "pics", says: "no bucket pics", code: 1)
         }

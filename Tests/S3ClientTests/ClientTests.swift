@@ -4,7 +4,7 @@ import Testing
 
 @testable import S3Client
 
-/// What the client of the tier sends and understands; `Tests/System/tier.py` uses real stores.
+/// What the client of the tier sends and understands; `Tests/System/sites/tier.py` uses real stores.
 @Suite struct ClientTests {
     /// The keys, requests and signatures are the examples in Amazon's documentation of Signature Version 4.
     @Test func signaturesMatchThePublishedExamples() throws {

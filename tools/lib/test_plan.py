@@ -1,4 +1,4 @@
-"""The steps of the three suites of `tools/test`. `Tests/System/runner.py` fails if a check is in none of them."""
+"""The steps of the three suites of `tools/test`. `Tests/System/project/runner.py` fails if a check is in none of them."""
 
 import dataclasses
 import os
@@ -121,14 +121,14 @@ def quick() -> list[Step]:
         Step("setup", "tools/setup --quick", prepares=True),
         Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python", ("setup",), Lane.SIDE),
         Step("format", f"{TOOLCHAIN} if-tested tools/dev/tidy --format-only", ("setup",), Lane.SIDE),
-        Step("runner", "Tests/System/runner.py", ("setup",), Lane.SIDE),
-        Step("scripts", "Tests/System/scripts.py", ("setup",), Lane.SIDE),
-        Step("openapi-routes", "Tests/System/openapi_routes.py", ("setup",), Lane.SIDE),
+        Step("runner", "Tests/System/project/runner.py", ("setup",), Lane.SIDE),
+        Step("scripts", "Tests/System/project/scripts.py", ("setup",), Lane.SIDE),
+        Step("openapi-routes", "Tests/System/clients/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
         BUILD_TESTS,
         WARNINGS,
         Step("api", f"{TOOLCHAIN} if-tested tools/dev/api-check", BUILT),
-        *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/failover.py"}),
+        *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/clusters/failover.py"}),
         *(target_step(target) for target in targets() if target not in LONG_TARGETS),
     ]
 
@@ -153,7 +153,7 @@ def full() -> list[Step]:
         Step("planted-bugs", swift_tests(SIMULATOR_TESTS, skipped=(LONG_PLANT_TESTS,)),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
         # The example waits for the other builds, which lock the directory.
-        Step("library", "tools/lib/swift-build --product shelf && Tests/System/library.py Example Catalog", (*BUILT, *TESTS_BUILT), Lane.SIDE),
+        Step("library", "tools/lib/swift-build --product shelf && Tests/System/clients/library.py Example Catalog", (*BUILT, *TESTS_BUILT), Lane.SIDE),
         simulation("simulate-engine", "$TEST_SEED 500", "SimulationTests"),
         # These seeds are the same for everyone, so what they find comes from the change under test.
         simulation("simulate-masters", "--masters 1 50", "ConsensusSimulationTests"),
@@ -163,36 +163,36 @@ def full() -> list[Step]:
         *process_checks(".build/debug/weed", (*BUILT, *TESTS_BUILT, SEAWEEDFS.name), {
             "seaweedfs-peers": swift_tests(SEAWEEDFS_TESTS, is_serial=True)}, targets=every_target),
         *process_checks(".build/debug/weed", (*BUILT, SEAWEEDFS.name), {
-            "shell": "Tests/System/shell.py --only encoded,tiered",
-            "tier": "Tests/System/tier.py --only manual,stored,noted,changed",
-            "tier-store": "Tests/System/tier_store.py --only downloads,resumed,unfinished,network",
-            "whole-copies": "Tests/System/whole_copies.py --only restore_tiered",
+            "shell": "Tests/System/clients/shell.py --only encoded,tiered",
+            "tier": "Tests/System/sites/tier.py --only manual,stored,noted,changed",
+            "tier-store": "Tests/System/sites/tier_store.py --only downloads,resumed,unfinished,network",
+            "whole-copies": "Tests/System/backups/whole_copies.py --only restore_tiered",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
-            "addresses": "Tests/System/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
-            "rules": "Tests/System/rules.py --only secure,backup,unplaced",
-            "backup-advice": "Tests/System/backup_advice.py --only lost_volume,unreadable,rolled_back,vacuumed,changed_file,stale_replica,"
+            "addresses": "Tests/System/clusters/addresses.py --only shuffle,clone,hung_follower,full_server --rounds 1",
+            "rules": "Tests/System/clusters/rules.py --only secure,backup,unplaced",
+            "backup-advice": "Tests/System/backups/backup_advice.py --only lost_volume,unreadable,rolled_back,vacuumed,changed_file,stale_replica,"
                              "forgotten,refilled,damaged_backup,reused_id",
-            "backup-reports": "Tests/System/backup_reports.py --only failing,limits,secure",
-            "browsers": "Tests/System/browsers.py --only tokens,proxies,unlisted,outages",
-            "chunks": "Tests/System/chunks.py --only damaged,away,flags,listing,unused",
-            "trees": "TREE_FILES=300 Tests/System/trees.py",
-            "mirror": "Tests/System/mirror.py --only manual,seeded,chunks,stored",
-            "mirror-remedies": "Tests/System/mirror_remedies.py --only drop_deleted,refill,stored",
-            "procedures": "Tests/System/procedures.py --only server_down,damaged_file",
-            "remedies": "Tests/System/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
-            "stored-formats": "Tests/System/stored_formats.py",
-            "s3": "Tests/System/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
-            "s3-protocol": "Tests/System/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
-            "s3-clients": "Tests/System/s3_clients.py --only aws,boto3,examples",
-            "s3-backup": "Tests/System/s3_backup.py --only objects,lost,overwritten,halved,exported",
-            "s3-drills": "Tests/System/s3_drills.py --only dead_disk,replaced_disk,full",
-            "s3-mirror": "Tests/System/s3_mirror.py --only takeover,snapshot",
-            "s3-rules": "Tests/System/s3_rules.py --only replication,quota",
-            "s3-status": "Tests/System/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
-            "s3-safety": "Tests/System/s3_safety.py --only key_file,uploads,downloads,thumbnails,logs",
-            "access": "Tests/System/access.py s3_port_alone strangers",
-            "many-disks": "Tests/System/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
+            "backup-reports": "Tests/System/backups/backup_reports.py --only failing,limits,secure",
+            "browsers": "Tests/System/clients/browsers.py --only tokens,proxies,unlisted,outages",
+            "chunks": "Tests/System/clients/chunks.py --only damaged,away,flags,listing,unused",
+            "trees": "TREE_FILES=300 Tests/System/clients/trees.py",
+            "mirror": "Tests/System/sites/mirror.py --only manual,seeded,chunks,stored",
+            "mirror-remedies": "Tests/System/sites/mirror_remedies.py --only drop_deleted,refill,stored",
+            "procedures": "Tests/System/operations/procedures.py --only server_down,damaged_file",
+            "remedies": "Tests/System/operations/remedies.py --only table,merged_after_restore,damaged_file,lost_part",
+            "stored-formats": "Tests/System/storage/stored_formats.py",
+            "s3": "Tests/System/s3/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
+            "s3-protocol": "Tests/System/s3/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
+            "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
+            "s3-backup": "Tests/System/s3/s3_backup.py --only objects,lost,overwritten,halved,exported",
+            "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full",
+            "s3-mirror": "Tests/System/s3/s3_mirror.py --only takeover,snapshot",
+            "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
+            "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
+            "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,thumbnails,logs",
+            "access": "Tests/System/security/access.py s3_port_alone strangers",
+            "many-disks": "Tests/System/storage/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),
         *process_checks(".build/debug/weed", BUILT, {
             "real-input": "Tests/System/real-input --limit 400 --largest 4000000",
@@ -202,17 +202,17 @@ def full() -> list[Step]:
             "hostile-clients": "Tests/System/hostile-clients --quick",
             "masters-check": "Tests/System/masters-check --rounds 1 --genesis 2 --kills 3 --stops 1 --minutes 0.1 --busy",
             "crash-images": "Tests/System/crash-images --lives 1 --images 25",
-            "shortages": "Tests/System/shortages.py",
+            "shortages": "Tests/System/storage/shortages.py",
             "cluster-check": "Tests/System/cluster-check --only placement,loss,wipe --limit 300",
             "move-check": "Tests/System/move-check --only move,crash --moves 4 --crashes 3",
-            "erasure": "Tests/System/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
-            "lmdb-version": "Tests/System/lmdb_version.py",
+            "erasure": "Tests/System/storage/erasure.py --only three_servers,growth --megabytes 2 --repair-now",
+            "lmdb-version": "Tests/System/project/lmdb_version.py",
             "cache-check": "Tests/System/cache-check",
             "metrics-check": "Tests/System/metrics-check",
-            "docs": "Tests/System/docs.py",
-            "deploy": "Tests/System/deploy.py",
-            "images": "Tests/System/images.py",
-            "backup-clients": "Tests/System/backup_clients.py",
+            "docs": "Tests/System/operations/docs.py",
+            "deploy": "Tests/System/operations/deploy.py",
+            "images": "Tests/System/clients/images.py",
+            "backup-clients": "Tests/System/backups/backup_clients.py",
         }),
     ]
 
@@ -227,8 +227,8 @@ def system() -> list[Step]:
     binary = ".build/release/weed"
     # This program has the tests of the simulation that ran last.
     optimized_plants = swift_tests(LONG_PLANT_TESTS, program=".build-cluster/release/weedPackageTests.xctest")
-    checks = {path.stem: f"Tests/System/{path.name}" for path in sorted((ROOT / "Tests/System").glob("*.py"))
-              if path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "s3_rules", "scripts",
+    checks = {path.stem: str(path.relative_to(ROOT)) for path in sorted((ROOT / "Tests/System").glob("*/*.py"), key=lambda path: path.name)
+              if path.parent.name != "lib" and path.stem not in ("backup_reports", "file_systems", "runner", "library", "openapi_routes", "s3_rules", "scripts",
                                    "thread_sanitizer", "upgrade")}
     checks |= {name: f"Tests/System/{name}" for name in [
         "cache-check", "cluster-check", "crash-images", "hostile-clients", "kill-loop", "masters-check", "memory-check",
@@ -259,7 +259,7 @@ def system() -> list[Step]:
              ("simulate-years",), Lane.BACKGROUND),
         Step("mutants", "tools/dev/mutants", ("setup",), Lane.BACKGROUND),
         Step("assertions", "tools/dev/trip-assertions", ("setup",), Lane.BACKGROUND),
-        Step("library", "Tests/System/library.py Guide", ("setup",), Lane.BACKGROUND),
+        Step("library", "Tests/System/clients/library.py Guide", ("setup",), Lane.BACKGROUND),
         Step("engine-check", "Tests/System/engine-check", ("setup",), Lane.BACKGROUND),
         *process_checks(binary, ("release", SEAWEEDFS.name), {
             "interop": "Tests/System/interop", "takeover": "Tests/System/takeover", "erasure": checks.pop("erasure")}, limit_seconds=LONG_SECONDS),
@@ -268,15 +268,15 @@ def system() -> list[Step]:
             "upgrade-check-0.2": f"OLD_WEED=$({earlier('0.2.0')}) Tests/System/upgrade-check --has-catalog"}),
         *process_checks(binary, ("release", "recent-releases"), {
             # Each of these three needs the last release that lacks a feature.
-            "file_systems": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/file_systems.py",
-            "backup_reports": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/backup_reports.py",
-            "s3_rules": f"OLD_WEED=$({earlier('0.5.0')}) Tests/System/s3_rules.py",
-            **{f"upgrade-{release}": f"OLD_WEED=$({earlier(release)}) Tests/System/upgrade.py" for release in releases.since("0.3.0")}}),
+            "file_systems": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/storage/file_systems.py",
+            "backup_reports": f"OLD_WEED=$({earlier('0.4.0')}) Tests/System/backups/backup_reports.py",
+            "s3_rules": f"OLD_WEED=$({earlier('0.5.0')}) Tests/System/s3/s3_rules.py",
+            **{f"upgrade-{release}": f"OLD_WEED=$({earlier(release)}) Tests/System/clusters/upgrade.py" for release in releases.since("0.3.0")}}),
         Step("fuzz", "tools/dev/fuzz 3", ("build-fuzzer",)),
         *process_checks(binary, ("release",), {name: checks[name] for name in waiting}, Lane.SIDE),
         *process_checks(binary, ("release",), {name: checks[name] for name in checks if name not in waiting}),
         # Instrumented tests need the whole machine, which the other lanes have left by now.
-        Step("thread_sanitizer", "Tests/System/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
+        Step("thread_sanitizer", "Tests/System/project/thread_sanitizer.py", ("setup",), limit_seconds=LONG_SECONDS),
     ]
 
 

@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""Compiles and runs the Swift library's guide as a package that takes the last commit by its git URL.
+
+The package has modules of its own named like the library's, so the guide's module aliases are tested too.
+`Example` and `Catalog` use the debug build instead, which must have the product `shelf`.
+"""
+import json
+import os
+import re
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+BUILD = ROOT / ".build/debug"
+MANIFEST = """// swift-tools-version: 6.2
+import PackageDescription
+
+let needles: Target.Dependency = {aliased}
+let package = Package(
+    name: "example",
+    dependencies: [.package(url: "{url}", branch: "main")],
+    targets: [.executableTarget(name: "example", dependencies: [needles, {names}]), {targets}])
+"""
+
+
+class Case(unittest.TestCase):
+    def run_in(self, directory, *words):
+        done = subprocess.run(words, cwd=directory, capture_output=True, text=True, timeout=7200, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout[-4000:] + done.stderr[-4000:])
+        return done.stdout
+
+
+class Example(Case):
+    def test_shelf_stores_lists_returns_and_removes_files(self):
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shelf = [BUILD / "shelf", "store"]
+        content = os.urandom(3_000_000)
+        (scratch / "large").write_bytes(content)
+        (scratch / "small").write_text("text")
+        self.assertEqual(self.run_in(scratch, *shelf, "add", "large", "small"), "1\n2\n")
+        self.assertEqual(self.run_in(scratch, *shelf, "list"), "1 3000000 large\n2 4 small\n")
+        self.assertEqual(subprocess.check_output([*shelf, "get", "1"], cwd=scratch), content)
+        self.run_in(scratch, *shelf, "remove", "1")
+        self.assertLess((scratch / "store/1.dat").stat().st_size, 1000)
+        self.assertEqual(self.run_in(scratch, *shelf, "get", "2"), "text")
+        missing = subprocess.run([*shelf, "get", "1"], cwd=scratch, capture_output=True, text=True, check=False)
+        self.assertEqual((missing.returncode, missing.stderr), (1, "no file has the key 1\n"))
+
+    def test_memory_does_not_grow_with_the_value(self):
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        with open(scratch / "huge", "wb") as file:
+            file.truncate(200 << 20)
+        for words in (["add", "huge"], ["get", "1"]):
+            with subprocess.Popen([BUILD / "shelf", "store", *words], cwd=scratch, stdout=subprocess.DEVNULL) as child:
+                _, status, usage = os.wait4(child.pid, 0)
+            self.assertEqual(status, 0)
+            self.assertLess(usage.ru_maxrss, 100 << 10, words)
+
+
+class Catalog(Case):
+    def test_topics_list_the_calls_of_an_embedder_and_no_others(self):
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.run_in(ROOT, ROOT / "tools/dev/library-docs", scratch / "archive")
+        pages = scratch / "archive/data/documentation"
+        for name in ("needles", "needles/volume", "needles/volumestore"):
+            titles = {section["title"] for section in json.loads((pages / f"{name}.json").read_text())["topicSections"]}
+            # DocC makes up these sections for the public declarations that are neither in a topic nor hidden.
+            automatic = {"Classes", "Structures", "Enumerations", "Type Aliases", "Initializers", "Instance Methods",
+                         "Instance Properties", "Type Methods", "Type Properties"}
+            self.assertEqual(titles & automatic, set(), name)
+        self.assertTrue((pages / "needles/volume/commit(_:).json").exists())
+        self.assertEqual(list(pages.glob("needles/volume/seal*")), [])
+
+
+class Guide(Case):
+    def test_examples_print_what_they_say(self):
+        scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.run_in(scratch, "git", "clone", "-q", ROOT, "weed")
+        self.run_in(scratch / "weed", "git", "checkout", "-q", "-B", "main")
+        blocks = re.findall(r"```swift\n(.*?)```", (ROOT / "docs/reference/library.md").read_text(), re.S)
+        aliased = next(block for block in blocks if "moduleAliases" in block)
+        names = re.findall(r'"(\w+)": "', aliased)
+        self.assertIn("Model", names)
+        examples = [block for block in blocks if ".product(" not in block]
+        sources = {f"Sources/{name}/Own.swift": f'public let own{name} = "{name}"\n' for name in names}
+        sources["Sources/example/main.swift"] = "".join(
+            [f"import {name}\n" for name in names] + [f"do {{\n{block}}}\n" for block in examples]
+            + [f"print(own{name})\n" for name in names])
+        # imports must be at the top level
+        imports = re.compile(r"^import \w+\n", re.M)
+        program = sources["Sources/example/main.swift"]
+        sources["Sources/example/main.swift"] = "".join(imports.findall(program)) + imports.sub("", program)
+        sources["Package.swift"] = MANIFEST.format(
+            aliased=aliased, url=(scratch / "weed").as_uri(), names=", ".join(f'"{name}"' for name in names),
+            targets=", ".join(f'.target(name: "{name}")' for name in names))
+        package = scratch / "example"
+        for name, text in sources.items():
+            (package / name).parent.mkdir(parents=True, exist_ok=True)
+            (package / name).write_text(text)
+        self.run_in(package, "swift", "build")
+        printed = self.run_in(package, ".build/debug/example").splitlines()
+        self.assertEqual(printed, re.findall(r"// Prints: (.*)", "".join(examples)) + names)
+
+
+if __name__ == "__main__":
+    unittest.main()
