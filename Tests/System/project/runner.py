@@ -23,9 +23,8 @@ from test_runner import Lane, Step
 LIBRARY = str(ROOT / "tools/lib")
 # These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
 NO_CHECKS = {
-    "bench-compare", "cold-bench", "compact-volume", "count-instructions", "erasure-bench", "file-bench", "generate-docs",
-    "generate-manifest", "generate-messages", "image-bench", "inspect-index", "library-docs", "package", "publish", "quickstart",
-    "replication-bench", "run-weed", "screenshot", "test", "update-transcripts",
+    "bench-compare", "benchmark", "compact-volume", "count-instructions", "generate-docs", "generate-manifest", "generate-messages",
+    "inspect-index", "library-docs", "package", "publish", "quickstart", "run-weed", "screenshot", "test", "update-transcripts",
 }
 PROGRAM = """
 import sys, pathlib, test_command

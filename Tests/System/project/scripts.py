@@ -2,6 +2,7 @@
 """Tests which binary the scripts choose, refuse and publish. It needs no build: the programs that they call are stand-ins."""
 
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -115,15 +116,18 @@ class Quickstart(Checkout):
 class DebugBuilds(Checkout):
     def test_packages_and_benchmarks_refuse_them(self):
         self.weed("debug", DEBUG)
-        for tool, *words in [["package"], ["package", "--binary-only"], ["erasure-bench"], ["file-bench"], ["replication-bench"]]:
-            self.assertIn("is a debug build", self.call(tool, "--weed=debug", *words, code=1), tool)
+        for words in [["package"], ["package", "--binary-only"], *(["benchmark", name] for name in ("erasure", "small-files", "replication"))]:
+            self.assertIn("is a debug build", self.call(*words, "--weed=debug", code=1), words)
         self.assertFalse((self.root / ".build/package").exists())
         self.weed("release", RELEASE)
         self.call("package", "--weed=release", "--binary-only")
 
     def test_every_benchmark_asks(self):
-        for path in [*ROOT.glob("tools/*bench*"), ROOT / "tools/dev/count-instructions"]:
-            self.assertTrue(path.is_dir() or "require_optimized(" in path.read_text(), path)
+        commands = [command for command, _ in runpy.run_path(str(ROOT / "tools/benchmark"))["BENCHMARKS"].values()]
+        scripts = {path for path in [*ROOT.glob("tools/*bench-*"), *ROOT.glob("tools/bench/*.py")] if os.access(path, os.X_OK)}
+        self.assertEqual(scripts, {command[0] for command in commands} - {"swift"})
+        for path in [*scripts, ROOT / "tools/dev/count-instructions"]:
+            self.assertIn("require_optimized(", path.read_text(), path)
 
 
 class Toolchains(Checkout):

@@ -21,7 +21,7 @@ from tempfile import mkdtemp
 from typing import Any
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from builds import require_optimized
 from cells import check, run
 from cluster import Cluster, find_original

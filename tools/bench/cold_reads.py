@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from builds import require_optimized
 from harness import LOOPBACK, ROOT, Client, Scratch, Server, assign, base_parser, fail, find_weed, say, seeded
 from processes import processor_seconds
@@ -94,7 +94,7 @@ def main() -> None:
     parser.add_argument("--cold-index", action="store_true", help="restart the servers and evict their indexes too")
     parser.add_argument("--also", action="append", default=[], metavar="BINARY", help="a further build to measure")
     options = parser.parse_args()
-    order = random.Random(seeded(options.seed, "cold-bench"))
+    order = random.Random(seeded(options.seed, "cold-reads"))
     peer = subprocess.check_output([f"{ROOT}/tools/dev/go-original"], text=True).strip()
     programs = {"weed": require_optimized(find_weed(options.weed)), "SeaweedFS": peer, **{path: require_optimized(path) for path in options.also}}
     stores = {name: Store(path, options) for name, path in programs.items()}

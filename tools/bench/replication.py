@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from tempfile import mkdtemp
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from builds import require_optimized
 from catalog import wait_for_epochs
 from cells import check, run
