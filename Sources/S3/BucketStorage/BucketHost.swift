@@ -65,6 +65,7 @@ package final class BucketHost: Sendable {
         case .read(let key):
             if let record = try await record(key, in: volume) { reply.records = [record] }
         case .readOlder(let key, let seconds):
+            // The age counts from the latest time at which the record can really have been stored.
             reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
                 guard let needle = try volume.record(key),
                     now.latest(needle.appendedAtNanoseconds / 1_000_000_000) + UInt64(seconds)
@@ -135,8 +136,10 @@ package final class BucketHost: Sendable {
         if try await environment.run(in: volume, { try volume.isLive(BucketName.markerKey) }) {
             return
         }
+        // Without its descriptor, the volume serves only the requests that create one.
         switch request.operation {
         case .read(RecordKey.descriptor), .change(RecordKey.descriptor, _, _):
+            // Records have the upper half of the keys, so a file below that is an ordinary one.
             guard
                 try await environment.run(in: volume, { try volume.largestKey(below: 1 << 63) }) > 1
             else { return }
@@ -231,6 +234,7 @@ package final class BucketHost: Sendable {
         throw BucketError(.failed, "volume \(volume.id) lacks file \(String(key, radix: 16))")
     }
 
+    /// Deletes chunks; a sweep knows no cookies, which are then read from the files.
     private func delete(
         _ keys: [NeedleKey], _ cookie: UInt32?, in volume: Volume, _ submit: @escaping Submit
     )

@@ -15,6 +15,7 @@ struct DataMarker: Sendable {
 
     private init(firstKey: NeedleKey) { self.firstKey = firstKey }
 
+    /// Reads a volume's marker, which is the text, followed by the first key unless that is 1.
     init?(in volume: Volume) throws {
         guard let needle = try volume.record(BucketName.markerKey) else { return nil }
         let bytes = try needle.bytes(at: 0, count: needle.length)

@@ -26,10 +26,12 @@ extension NameTable.Row {
             value: Array(value.readableBytesView))
     }
 
+    /// Returns what follows the name in an upload's row; without an id, it sorts after all of that name.
     fileprivate static func suffix(_ upload: UploadID?) -> [UInt8] {
         [0] + (upload.map { Array($0.description.utf8) } ?? [last])
     }
 
+    // The value begins with these two numbers, and the summary follows them.
     var key: NeedleKey { value[..<8].reduce(0) { $0 << 8 | UInt64($1) } }
     var fingerprint: UInt64 { value[8..<16].reduce(0) { $0 << 8 | UInt64($1) } }
 }
@@ -46,6 +48,7 @@ extension NameTable {
         var reply = HostReply()
         reply.names.reserveCapacity(query.limit)
         var fields = ByteBuffer()
+        // The entry after a full page is not added, and only proves that more follow.
         func add(_ entry: ListedName) -> Bool {
             reply.isTruncated = reply.names.count == query.limit
             if !reply.isTruncated { reply.names.append(entry) }
@@ -59,6 +62,8 @@ extension NameTable {
                 fields.clear()
                 fields.writeBytes(row.value[16...])
                 let summary = try ListedName.Summary(from: &fields)
+                // A closed upload has no id in its summary. A prefix may also have matched beyond a
+                // shorter name, into its id.
                 if query.listsUploads, summary.upload == nil || name.count < query.prefix.count {
                     return true
                 }
@@ -78,6 +83,7 @@ extension NameTable {
 }
 
 extension ListQuery {
+    /// Returns the name up to and with the first delimiter after the prefix, if it has one.
     fileprivate func commonPrefix(of name: ArraySlice<UInt8>) -> [UInt8]? {
         guard let byte = delimiter.first else { return nil }
         return name.indices.dropFirst(prefix.count)

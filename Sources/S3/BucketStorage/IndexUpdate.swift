@@ -25,6 +25,8 @@ struct IndexUpdate {
             try proceed()
             position = try follow(from)
         }
+        // The volume may change during the comparison. The next update follows it from `head`, and
+        // applying a change twice does no harm.
         try compare()
         return head
     }
@@ -38,7 +40,8 @@ struct IndexUpdate {
         else { return nil }
         var rows: [NameTable.Row] = []
         for state in states where RecordKey.isListed(state.key) {
-            // Only the deleted record says which name a tombstone removes.
+            // Only the deleted record says which name a tombstone removes. Nothing repairs such a
+            // record, so a failed read leads to a comparison, which needs only the live ones.
             guard
                 let needle = try? volume.read(
                     state.key, cookie: RecordKey.cookie, includeDeleted: true),
@@ -50,11 +53,12 @@ struct IndexUpdate {
         return DataPosition(file: position.file, offset: end)
     }
 
-    /// Corrects the rows of every *slice*, a group of about eight keys, whose fingerprints differ.
+    /// Corrects the rows of every *slice*, a group of usually eight keys, whose fingerprints differ.
     ///
     /// The index thus needs no table by key, in which every change would write a random page.
     private func compare() throws {
         let files = Int(volume.digest?.files ?? 0)
+        // The sums take at most 16 MiB. Their number is odd, since the keys of uploads end in zero bits.
         var sums = [UInt64](repeating: 0, count: min(files / 8, 1 << 21) | 1)
         func slice(_ key: NeedleKey) -> Int { Int(key % UInt64(sums.count)) }
         // A slice's sum is zero if its rows and its records have the same fingerprints.

@@ -4,10 +4,19 @@ import Digests
 import LMDB
 import Platform
 
-/// An LMDB table whose keys, here called names, may have any length, and whose rows have checksums.
+/// An LMDB table whose keys, here called names, may have any length but 0, and whose rows have checksums.
 ///
 /// LMDB's keys have at most 511 bytes, so a long name is cut into segments. Each but the last has a
 /// *branch* row, and the rows below a branch share the hash of the name up to there as a prefix.
+///
+/// With segments of four bytes, these names would have these keys:
+///
+///     abc       0 abc
+///     abcd      0 abcd
+///     abcdef    0 abcd 0    (branch)    and    1 hash(abcd) ef
+///
+/// The final 0 sorts a branch just after the name that equals its segment, and makes its key longer
+/// than any other. A scan that meets a branch visits the rows below it before it goes on.
 struct NameTable: Sendable {
     struct Row {
         let name: [UInt8]
@@ -32,6 +41,7 @@ struct NameTable: Sendable {
         for file in [path, path + "-lock"] { try? PosixDisk().remove(file) }
     }
 
+    /// Returns the prefix of the keys of all rows below a branch, or at the top for an empty `parent`.
     private static func head(below parent: ArraySlice<UInt8>) -> [UInt8] {
         parent.isEmpty ? [0] : [1] + HashFunction.sha256.digest(Array(parent)).prefix(16)
     }
@@ -78,10 +88,12 @@ struct NameTable: Sendable {
             let key = Self.key(of: name, at: start)
             _ = try unsafe transaction.delete(key.span.bytes, in: environment.main)
             // A branch goes with its last row.
-            guard start > 0,
-                try scan(
-                    below: Array(name[..<start]), from: [], transaction.reading, { _ in false })
-            else { return }
+            guard start > 0 else { return }
+            // A scan that stops at the first row reaches the end only if there is none.
+            let isEmpty = try scan(below: Array(name[..<start]), from: [], transaction.reading) {
+                _ in false
+            }
+            guard isEmpty else { return }
         }
     }
 
@@ -114,7 +126,9 @@ struct NameTable: Sendable {
         return try transaction.withCursor(in: environment.main) { cursor throws(LMDBError) in
             var next = try unsafe row(cursor.seek(atOrAfter: start.span.bytes), after: head)
             while let row = next {
+                // Here the row's name is only its segment, or that of a branch with the final 0.
                 if row.name.count > Self.segment {
+                    // Only the branch on the way to `first` begins in its middle.
                     let segment = row.name.dropLast()
                     let rest = first.starts(with: segment) ? first.dropFirst(Self.segment) : []
                     guard try scan(below: parent + segment, from: rest, transaction, visit) else {
@@ -122,6 +136,8 @@ struct NameTable: Sendable {
                     }
                 } else if first.count <= Self.segment || !row.name.lexicographicallyPrecedes(first)
                 {
+                    // The seek has used one segment of `first`. If that is longer, the condition
+                    // skips the name that equals this segment, and so precedes it.
                     guard
                         visit(parent.isEmpty ? row : Row(name: parent + row.name, value: row.value))
                     else { return false }

@@ -14,6 +14,7 @@ import Replication
 package final class OrderedIndexes: Sendable {
     package typealias Spawn = @Sendable (@escaping @Sendable () async -> Void) -> Void
 
+    /// The state of one volume's index; only the caller that has set `isUpdating` works on its table.
     private struct Entry {
         let volume: Volume
         var table: NameTable?
@@ -30,6 +31,7 @@ package final class OrderedIndexes: Sendable {
                 ?? volume.orderedIndexPaths
         }
 
+        /// The bytes of the data file that the table has yet to follow.
         var backlog: UInt64 {
             let head = volume.position
             guard let position, position.file == head.file else { return head.offset }
@@ -67,6 +69,7 @@ package final class OrderedIndexes: Sendable {
                     try self.discardingDamage(of: volume) { try table.list(query) }
                 }
             }
+            // A long update runs in the background, while the gateway asks another member.
             if entry.backlog >= Self.longBacklog {
                 if let failure = entry.failure, environment.now < failure.until {
                     throw failure.error
@@ -76,6 +79,7 @@ package final class OrderedIndexes: Sendable {
             }
             guard environment.now < deadline else { break }
             if try await update(volume) { continue }
+            // Another listing is updating the index.
             await withCheckedContinuation { waiter in
                 environment.after(.milliseconds(2)) { waiter.resume() }
             }
@@ -102,6 +106,7 @@ package final class OrderedIndexes: Sendable {
         for entry in entries.values { entry.table?.close() }
     }
 
+    /// Returns whether the volume was closed or reopened, or the index should return to its own disk.
     private func isObsolete(_ entry: Entry) -> Bool {
         environment.volume(entry.volume.id) !== entry.volume
             || entry.refuge.map { $0.until < environment.now } == true
@@ -112,7 +117,9 @@ package final class OrderedIndexes: Sendable {
             ?? Entry(volume: volume)
     }
 
-    /// Updates an index, and returns `false` if another update of it is running.
+    /// Updates or retires an index, and returns `false` if another update of it is running.
+    ///
+    /// If the disk is full, the update starts again in a temporary directory, the *refuge*.
     private func update(_ volume: Volume) async throws -> Bool {
         let id = volume.id
         let entry = state.withLock { state -> Entry? in
@@ -154,6 +161,7 @@ package final class OrderedIndexes: Sendable {
         return moved
     }
 
+    /// Opens the table if necessary, and brings it up to date; blocks.
     private func update(_ entry: Entry) throws {
         let volume = entry.volume
         let table = try entry.table ?? NameTable(path: entry.paths.index)
@@ -175,6 +183,7 @@ package final class OrderedIndexes: Sendable {
         }
     }
 
+    /// Closes an obsolete index, and deletes it unless the reopened volume can use it.
     private func retire(_ entry: Entry) {
         let path = entry.volume.orderedIndexPaths.index
         entry.table?.close()

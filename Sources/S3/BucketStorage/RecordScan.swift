@@ -12,11 +12,15 @@ struct RecordScan {
     let volume: Volume
     let keys: ClosedRange<NeedleKey>
 
+    /// Returns the present records.
     func live() throws -> HostReply {
         try collect(volume.liveKeys(in: keys, limit: Self.limit), read: volume.record)
     }
 
+    /// Returns the records of names with a prefix that were deleted since a Unix second.
     func deleted(prefix: [UInt8], since: UInt64) throws -> HostReply {
+        // The index has the times of deletes only once it has fingerprints. The state beyond the
+        // limit tells where the next page begins.
         if volume.digest == nil { try volume.prepareFingerprints() }
         let states = try volume.keyStates(
             from: keys.lowerBound, through: keys.upperBound, limit: Self.limit + 1)
@@ -35,6 +39,7 @@ struct RecordScan {
         }
     }
 
+    /// Returns the keys of the records that cannot be read.
     func damaged() throws -> HostReply {
         var reply = HostReply()
         (reply.keys, reply.next) = try volume.liveKeys(in: keys, limit: Self.limit)
@@ -42,6 +47,7 @@ struct RecordScan {
         return reply
     }
 
+    /// Reads the records of a page of keys, and ends the page early if they are large.
     private func collect(
         _ page: (keys: [NeedleKey], next: NeedleKey?), prefix: [UInt8] = [],
         read: (NeedleKey) throws -> StoredNeedle?

@@ -39,10 +39,12 @@ final class RowSorter {
         if bytes >= batchBytes { try spill() }
     }
 
+    /// Moves the rows in memory to the scratch table, as one block for each range.
     private func spill() throws {
         rows.sort { $0.name.lexicographicallyPrecedes($1.name) }
         if scratch == nil {
             scratch = try NameTable(path: scratchPath)
+            // A range should get about one batch of all rows, so it takes that share of this sample.
             let step = max(1, rows.count * rows.count / max(1, expectedRows))
             bounds = stride(from: step, to: rows.count, by: step).map { rows[$0].name }
         }
@@ -56,6 +58,7 @@ final class RowSorter {
                 block.put(bytes: row.value)
                 rest.removeFirst()
             }
+            // The range comes first in the name, so that its blocks of all batches lie together.
             return NameTable.Row(
                 name: Self.name(UInt32(range)) + Self.name(batches),
                 value: Array(block.readableBytesView))

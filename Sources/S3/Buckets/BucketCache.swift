@@ -23,6 +23,7 @@ package final class BucketCache: Sendable {
         var silent: [String: Duration] = [:]
         /// The assigned ids for small files, by names volume; `next` is `nil` while more are asked for.
         var spareIDs: [VolumeID: (next: FileID?, count: UInt64, until: Duration)] = [:]
+        /// The number of background deletions that are running.
         var cleanups = 0
     }
 
@@ -83,6 +84,7 @@ package final class BucketCache: Sendable {
         let deadline = environment.now + Self.refillWait
         while case let now = environment.now, now < deadline {
             let (id, waits) = state.withLock { state -> (FileID?, Bool) in
+                // The first caller that finds no ids leaves a mark, which makes the others wait for it.
                 guard var spare = state.spareIDs[names], now < spare.until else {
                     state.spareIDs[names] = (nil, 0, now + Self.refillWait)
                     return (nil, false)
@@ -107,6 +109,7 @@ package final class BucketCache: Sendable {
         }
     }
 
+    /// Forgets the spare ids after a failed write, because their volume may be the cause.
     func dropIDs(for names: VolumeID) { state.withLock { $0.spareIDs[names] = nil } }
 
     // MARK: Cleanups

@@ -10,7 +10,7 @@ package struct BucketConfiguration: Sendable {
         record = try await bucket.records.read(RecordKey.configuration)
     }
 
-    /// A number that differs after every change.
+    /// A number that changes with the documents; it is 0 while there are none.
     package var version: UInt64 { record?.tag ?? 0 }
 
     package subscript(name: String) -> String? { record?.headers.first { $0.name == name }?.value }

@@ -41,7 +41,7 @@ package final class BucketHandle: Sendable {
     /// Has a member of the names volume, or of a `data` volume, serve a request.
     ///
     /// Each round tries the known servers, and then asks the leader whether the volume has moved.
-    /// An unknown outcome ends the call at once, because a second attempt could apply a change twice.
+    /// A change with an unknown outcome ends the call at once, because a second attempt could apply it twice.
     @discardableResult
     func call(_ operation: HostRequest.Operation, data: VolumeID? = nil) async throws(BucketError)
         -> HostReply

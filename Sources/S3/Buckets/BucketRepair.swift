@@ -3,6 +3,10 @@ import Locks
 import Model
 
 /// Finds and repairs what a bucket has lost, and brings deleted objects back.
+///
+/// A deleted chunk can still be read until a vacuum, although its volume's index calls it missing. An
+/// undelete and a repair therefore do the same: they read an object's old chunks, or else those in a
+/// backup, and store the bytes anew.
 package struct BucketRepair: Sendable {
     /// What has become of a name, or in a dry run would.
     package enum Outcome: String, Sendable {
@@ -48,7 +52,8 @@ package struct BucketRepair: Sendable {
             let latest = Dictionary(chosen.map { ($0.key, $0.record) }) {
                 $0.modified > $1.modified ? $0 : $1
             }
-            try await restore(latest.sorted { $0.key < $1.key }.map { ($0.value, nil) })
+            try await restore(
+                latest.sorted { $0.key < $1.key }.map { (record: $0.value, current: nil) })
             return true
         }
     }
@@ -76,6 +81,8 @@ package struct BucketRepair: Sendable {
             try await check(page.map(\.record), removesLost: removesLost)
             return true
         }
+        // If two objects refer to one chunk key, the index shows a file for both, but it belongs to
+        // only one. A read tells them apart, because it compares the chunk's cookie.
         guard claims.hasContestedKeys else { return count }
         try await bucket.records.scan(RecordKey.objects) { page in
             try await read(page.map(\.record).filter(claims.isContested), removesLost: removesLost)
@@ -104,14 +111,15 @@ package struct BucketRepair: Sendable {
         let reported = Set(try await lackingData(records).map(\.name))
         for record in records where !reported.contains(record.name) {
             if try await canRead(record, from: nil) { continue }
-            try await restore([(record, record)], removesLost: removesLost)
+            try await restore([(record: record, current: record)], removesLost: removesLost)
         }
     }
 
     /// Like ``check(removesLost:)``, for some of the bucket's present records.
     package func check(_ records: [NameRecord], removesLost: Bool = false) async throws {
         guard !records.isEmpty else { return }
-        try await restore(lackingData(records).map { ($0, $0) }, removesLost: removesLost)
+        try await restore(
+            lackingData(records).map { (record: $0, current: $0) }, removesLost: removesLost)
     }
 
     /// Removes the records of the uploads that began before a Unix millisecond, and counts the open ones.
@@ -131,7 +139,9 @@ package struct BucketRepair: Sendable {
         return open.count
     }
 
-    /// Returns the volumes, which include those of every record that was read before.
+    /// Returns the bucket's data volumes.
+    ///
+    /// The caller reads its records first, so that a volume which is created meanwhile cannot seem lost.
     private func dataVolumes() async throws -> Set<VolumeID> {
         Set(
             try await bucket.environment.askPatiently(
@@ -153,14 +163,16 @@ package struct BucketRepair: Sendable {
             }
         }
         func lacksFiles(_ extent: Extent) -> Bool {
-            // The catalog no longer has a volume that was not asked.
+            // Only the volumes in the catalog were asked, so any other one is gone.
             guard let absent = missing[extent.first.volume] else { return true }
             return !absent.isDisjoint(with: extent.keys)
         }
         return records.filter { $0.extents.contains(where: lacksFiles) }
     }
 
-    /// Stores each object anew, unless its name no longer has the `current` record.
+    /// Stores the bytes of each `record` anew, unless its name no longer has the `current` record.
+    ///
+    /// For a repair, both are the same record. For an undelete, `current` is `nil`.
     package func restore(
         _ records: [(record: NameRecord, current: NameRecord?)], removesLost: Bool = false
     ) async throws {
@@ -186,11 +198,14 @@ package struct BucketRepair: Sendable {
         removesLost: Bool
     ) async throws -> Outcome? {
         let key = RecordKey.object(record.name)
-        let isInCluster =
-            record.extents.allSatisfy { volumes.contains($0.first.volume) }
-            ? try await canRead(record, from: nil) : false
-        let source = isInCluster ? nil : saved
-        let hasData = source == nil ? isInCluster : try await canRead(record, from: source)
+        // The bytes come from the cluster if it still has them all, and otherwise from a backup.
+        let hasVolumes = record.extents.allSatisfy { volumes.contains($0.first.volume) }
+        var hasData = hasVolumes ? try await canRead(record, from: nil) : false
+        var backup: SavedChunks?
+        if !hasData, let saved {
+            backup = saved
+            hasData = try await canRead(record, from: saved)
+        }
         // A client that has replaced the object has also deleted its chunks, which is no loss.
         guard try await bucket.records.read(key)?.tag == current?.tag else { return nil }
         guard hasData || removesLost else { return .lost }
@@ -201,11 +216,11 @@ package struct BucketRepair: Sendable {
             return .removed
         }
         return try await ChunkWriter.rewrite(
-            record, from: source, replacing: current, in: bucket.renewed())
+            record, from: backup, replacing: current, in: bucket.renewed())
             ? .restored : nil
     }
 
-    /// Reads an object through; a server that is down is an error, and no proof of a loss.
+    /// Reads an object through, from the cluster or `saved` chunks; a server that is down is an error, and no proof of a loss.
     private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
         do {
             let reader = try await ObjectReader(

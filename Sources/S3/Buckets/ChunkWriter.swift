@@ -51,6 +51,7 @@ struct ChunkWriter {
         new.tag = bucket.environment.random()
         new.extents = try await copyChunks(of: old, from: saved, in: bucket)
         assert(new.size == old.size, "a rewritten object has all its bytes")
+        // The tag tells a mirror that this change is a repair, and not a client's.
         if current != nil, let tag = new.repairTag { new.tag = tag }
         let isInstalled = try await bucket.records.swap(
             RecordKey.object(old.name), from: current, to: new)
@@ -109,6 +110,7 @@ struct ChunkWriter {
         var record = bucket.environment.newRecord(kind)
         record.etag = ETag(md5: md5)
         record.headers = checksums
+        // An extent is empty if its first write has failed.
         record.extents = extents.filter { $0.size > 0 }
         precondition(
             record.size == source.length - left + rest, "the extents hold the whole object")
@@ -133,6 +135,7 @@ struct ChunkWriter {
                 guard error.kind != .standby else { throw error }
                 // The failed write may have reached a disk, or may still do so. Its id is therefore
                 // deleted and never used again, and the chunk goes into a new extent.
+                // An extent of one byte stands for the one chunk.
                 var failed = Extent(first: id, chunkBits: 0)
                 failed.size = 1
                 bucket.free([failed])

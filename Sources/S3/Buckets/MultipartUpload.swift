@@ -78,6 +78,7 @@ package struct MultipartUpload: Sendable {
             // A client aborts while its parts are under way, which would leave them to the sweep.
             _ = try requireOpen(await bucket.records.read(key))
             try await bucket.records.update(key + NeedleKey(number), seen: nil) { old in
+                // The earlier versions' chunks stay listed until the upload ends.
                 record.replaced = old?.allExtents ?? []
                 return record
             }
@@ -196,7 +197,8 @@ package struct MultipartUpload: Sendable {
         assert(closed?.kind != .openUpload, "the parts of an open upload stay")
         bucket.cache.cleanUp(in: bucket.environment) {
             let parts = try await storedParts()
-            // A takeover or a restore can revive an upload whose chunks an object has already.
+            // A mirror's takeover or a restore can revive an upload whose chunks an object has already,
+            // so even an abort spares the chunks of the present object.
             let kept = used.isEmpty ? try await bucket.records.read(object.key)?.extents : used
             bucket.free(parts.flatMap(\.record.allExtents), except: kept ?? [])
             for batch in parts.batches(of: Self.removalWindow) {

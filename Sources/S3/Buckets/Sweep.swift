@@ -51,7 +51,7 @@ package struct Sweep: Sendable {
 
     /// Waits, deletes what is still unused, and returns the number of those files.
     ///
-    /// Unless `isForced`, this throws if over a hundredth of the files are unused, as after a loss of names.
+    /// Unless `isForced`, this throws if over 100 files and a hundredth of all are unused, as after a loss of names.
     package func finish(isForced: Bool) async throws -> Int {
         guard hasFindings else {
             try await noteEnd()
@@ -81,7 +81,8 @@ package struct Sweep: Sendable {
     /// Stores the time of this sweep, which also clears the finding that has stopped an earlier one.
     private func noteEnd() async throws {
         let finished = bucket.environment.newRecord(.finishedSweep)
-        // The time only schedules the next sweep, so neither a failed read nor a full disk fails this one.
+        // Without the new record, the next sweep only comes sooner, and a finding stays. So neither a
+        // failed read nor a full disk fails this one.
         let last: NameRecord?
         do { last = try await bucket.records.read(RecordKey.sweep) } catch { return }
         if SweepRecord.finding(in: last) == .dataMissing { try await requireCheck() }
@@ -104,7 +105,12 @@ package struct Sweep: Sendable {
     /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.
     package func finishAndReport(isForced: Bool) async throws -> Int {
         let count = try await SweepRecord.watching(bucket) { try await finish(isForced: isForced) }
-        try? await SweepRecord.tell(nil, of: bucket)
+        // A stored loss stays in status if this sweep could not read and clear it.
+        if let record = try? await SweepRecord(of: bucket),
+            record.finding(every: .zero) != .dataMissing
+        {
+            try? await SweepRecord.tell(nil, of: bucket)
+        }
         return count
     }
 

@@ -23,14 +23,17 @@ package struct SweepRecord: Sendable {
     }
 
     private subscript(name: String) -> String? { stored?.headers.first { $0.name == name }?.value }
+    /// When a sweep last finished, or else the bucket was created, in Unix milliseconds.
     private var finished: UInt64 { self[Self.sinceHeader].flatMap { UInt64($0) } ?? modified }
 
+    /// Returns the distance in either direction, so that a time in the future cannot stop sweeps for good.
     private func age(of time: UInt64) -> Duration {
         .milliseconds(Int64(bitPattern: bucket.environment.wallClock &- time).magnitude)
     }
 
     /// Returns what the leader should know; with an `interval` of 0, no sweep is overdue.
     package func finding(every interval: Duration) -> SweepFinding? {
+        // The limit leaves time for a sweep that fails, and for its retry.
         let limit = interval * 2 + bucket.cache.settings.sweepWait * 4
         let isOverdue = interval > .zero && age(of: finished) > limit
         return Self.finding(in: stored) ?? (isOverdue ? .sweepOverdue : nil)
@@ -54,6 +57,7 @@ package struct SweepRecord: Sendable {
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
+    /// Returns the headers of the next record, which keeps the time of the last finished sweep.
     private func headers(with finding: SweepFinding?) -> [ObjectHeader] {
         [ObjectHeader(Self.sinceHeader, "\(finished)")]
             + (finding.map { [ObjectHeader(Self.findingHeader, $0.rawValue)] } ?? [])
@@ -73,7 +77,11 @@ package struct SweepRecord: Sendable {
 
     /// Records whether a check of all objects has left some without data.
     package static func noteCheck(of bucket: BucketHandle, hasLosses: Bool) async {
-        await change(in: bucket) { hasLosses ? .dataMissing : $0 == .dataMissing ? nil : $0 }
+        await change(in: bucket) { finding in
+            if hasLosses { return .dataMissing }
+            // A check says nothing about a sweep's other findings.
+            return finding == .dataMissing ? nil : finding
+        }
     }
 
     /// Changes the finding; a full disk or a standby refuses that, which must not fail the caller.
@@ -84,6 +92,7 @@ package struct SweepRecord: Sendable {
         let finding = decide(old.finding(every: .zero))
         if finding != old.finding(every: .zero) {
             var new = bucket.environment.newRecord(old.stored?.kind ?? .finishedSweep)
+            // A finding must not move the next sweep.
             new.modified = old.modified
             new.headers = old.headers(with: finding)
             _ = try? await bucket.records.swap(RecordKey.sweep, from: old.stored, to: new)

@@ -57,6 +57,7 @@ extension ClusterLink.OnLoop {
     /// The number of characters that a report keeps of a reason.
     private static let reasonLimit = 300
 
+    /// Returns and forgets the servers that have failed since the last call.
     func takeSuspects() -> Set<String> { link.suspects.withLock { exchange(&$0, with: []) } }
 
     /// Tries the volume servers at once, and returns why the gateway cannot use some of them.
@@ -72,7 +73,7 @@ extension ClusterLink.OnLoop {
         }
     }
 
-    /// Sends an empty request, for which a server that admits the gateway returns 400.
+    /// Returns why a server cannot be used; it sends an empty request, for which a server that admits the gateway returns 400.
     private func failure(of server: String) async -> String? {
         let result = await withCheckedContinuation { continuation in
             let head = ClientRequest.head(
@@ -109,6 +110,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
                     response.status > 500 ? .unavailable : .failed, "\(master): \(response.failure)"
                 )
             }
+            // An earlier master has no such route, and answers with something else.
             throw BucketError(
                 .oldServer,
                 "buckets need release 0.6 on every master, without -disableHttp: check \(master)")
@@ -132,7 +134,8 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         switch result {
         case .failure(let error):
             link.suspect(server)
-            // A connection that takes long to fail makes the server be asked last for a while.
+            // Only a request that never left is known to have no effect. A repeatable one is called
+            // unknown even then, because that makes ``BucketHandle`` ask the server last for a while.
             let hasNoEffect = error.isBeforeSending && !request.operation.isRepeatable
             throw BucketError(hasNoEffect ? .unavailable : .unknown, "\(error)")
         case .success(let response) where response.status == 200:
@@ -146,6 +149,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
             if let kind = response.head.header(HostRequest.errorHeader) {
                 throw BucketError(BucketError.Kind(rawValue: kind) ?? .unknown, text)
             }
+            // Without that header, the request has not reached the server's bucket service.
             link.suspect(server)
             let reason = response.head.header(AccessControl.refusalHeader) ?? text
             let advice =

@@ -40,6 +40,7 @@ package final class S3Gateway: RequestHandler {
         shared.images?.write(to: &text, prefix: "weed_s3_image")
     }
 
+    /// Serves one request on its event loop; every outcome, also a refusal, gets CORS headers and is counted.
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
         exchange.loop.spawn { [self] in
@@ -67,6 +68,7 @@ package final class S3Gateway: RequestHandler {
             }
             metrics.count(operation, status: response.status, since: start)
             if let signer = context?.signer { exchange.noteUser(signer.name) }
+            // The access log shows the path, which does not name the object of these requests.
             if let call = context?.call, let bucket = call.bucket,
                 call.isVirtualHost || operation == .postObject
             {
@@ -82,6 +84,7 @@ package final class S3Gateway: RequestHandler {
         }
     }
 
+    /// Logs a failure, and returns its response.
     private func failure(
         _ error: S3Error, _ request: HTTPRequest, _ context: CallContext?, id: String?
     ) -> S3Response {
@@ -114,9 +117,9 @@ package final class S3Gateway: RequestHandler {
             "no CORS rule of the bucket allows this origin, method and headers")
     }
 
+    /// Authenticates and authorizes a call, refuses missing features, and then performs it.
     private func serve(_ operation: Operation, _ context: CallContext) async throws -> S3Response {
         let request = context.call.http
-
         switch (operation, context.call.bucket) {
         // The signature in a preflight's URL is that of the request which follows.
         case (.preflight, _): return S3Response()
@@ -133,7 +136,8 @@ package final class S3Gateway: RequestHandler {
         do {
             try context.identity.authorize(operation, call)
         } catch {
-            // Only a call that its key does not allow has to wait for a policy.
+            // Only a call that its key does not allow has to wait for a policy. Policies grant only
+            // reading, so the one that counts is that of the bucket which a get or a copy reads.
             let isReading = request.method == .get || request.method == .head
             guard let read = isReading ? call.bucket : try call.copySource()?.bucket else {
                 throw error
@@ -145,6 +149,7 @@ package final class S3Gateway: RequestHandler {
         return try await perform(operation, context)
     }
 
+    /// Passes an authorized call to its handler, which is created only when it is needed.
     private func perform(_ operation: Operation, _ context: CallContext) async throws -> S3Response
     {
         guard let bucket = context.call.bucket.map(context.bucket) else {

@@ -30,8 +30,11 @@ final class TransferMemory: Sendable {
         deinit { giveBack(bytes) }
 
         /// The most bytes that a new download reads at a time, which are few once many transfers run.
+        ///
+        /// This takes no memory. The caller then takes this much, or one chunk or its range if that is less.
         var pieceLimit: UInt64 {
             memory.state.withLock { [claimant, limit = memory.limit] state in
+                // Whole chunks are fastest, so only a gateway that begins to fill up cuts them.
                 guard state.used >= limit / 8 else { return .max }
                 let fits = state.allows(
                     Self.busyPieceBytes, to: claimant, of: limit, isFavored: false)
@@ -86,19 +89,21 @@ final class TransferMemory: Sendable {
         private static let keyWeight: UInt64 = 15
         /// Small transfers and uploads under way get more, so that large new ones cannot stop them.
         private static let favor: UInt64 = 4
-        /// What a group may always hold while the reserve lasts, which is enough for one chunk.
+        /// The least that a group may take from the reserve, which is enough for one chunk.
         private static let leastAllowance: UInt64 = 2 << 20
 
         private(set) var used: UInt64 = 0
         private var groups: [Claimant.Group: UInt64] = [:]
         private var addresses: [Claimant: UInt64] = [:]
 
+        /// Returns whether a caller may take `count` more bytes; this is the whole policy.
         func allows(_ count: UInt64, to claimant: Claimant, of limit: UInt64, isFavored: Bool)
             -> Bool
         {
             guard used + count <= limit else { return false }
             let reserve = limit / 8
             let ofGroup = groups[claimant.group, default: 0] + count
+            // The reserve serves four groups that hold little, whatever their addresses hold.
             if ofGroup <= max(reserve / 4, Self.leastAllowance) { return true }
             guard used + count <= limit - reserve else { return false }
             let room = (limit - reserve - used - count) * (isFavored ? Self.favor : 1)

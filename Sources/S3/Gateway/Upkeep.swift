@@ -26,9 +26,12 @@ package struct Upkeep: Sendable {
 
     /// Applies each bucket's lifecycle rules once a day and after a change, until the task is cancelled.
     package func expire() async {
+        // A bucket is done for the day and the version of its rules for which nothing was postponed.
         var done: [BucketName: (midnight: UInt64, version: UInt64)] = [:]
+        // The first pass comes soon, so that a gateway which restarts often still expires objects.
         var pause = min(period, .seconds(60))
         while (try? await cluster.sleep(exchange(&pause, with: period))) != nil {
+            // As at AWS, an object expires at the first midnight in UTC after its time.
             let midnight = cluster.wallClock / 86_400_000 * 86_400
             done = done.filter { $0.value.midnight == midnight }
             for name in (try? await BucketLife.all(cluster)) ?? [] {
@@ -65,6 +68,7 @@ package struct Upkeep: Sendable {
         while interval > .zero, (try? await cluster.sleep(period)) != nil {
             var sweeps: [Sweep] = []
             var noted = 0
+            // The leader's findings for these buckets may be outdated, and are then corrected.
             let flagged = Set((try? await cluster.ask(LeaderRequest(.report)))?.buckets ?? [])
             for name in (try? await BucketLife.all(cluster)) ?? [] where noted < Self.notedLimit {
                 await attempt(name, "swept") {
@@ -72,7 +76,8 @@ package struct Upkeep: Sendable {
                     let record = try await report(bucket, isFlagged: flagged.contains("\(name)"))
                     guard try await record.claim(every: interval) else { return }
                     let sweep = try await SweepRecord.watching(bucket) { try await Sweep(bucket) }
-                    // A sweep that does not look again must not later clear a newer finding.
+                    // A sweep without findings ends now. If it waited with the others, it could clear a
+                    // finding that is made meanwhile, without having looked again.
                     guard sweep.hasFindings else { return try await finish(sweep) }
                     sweeps.append(sweep)
                     noted += sweep.unusedCount
@@ -95,6 +100,7 @@ package struct Upkeep: Sendable {
         var term = UInt64?.none
         var recall = Task<Void, Never>?.none
         repeat {
+            // The reply's key changes with each election, and a new leader knows no findings.
             guard let reply = await reporter.report(), reply.key != term else { continue }
             term = reply.key
             recall?.cancel()
@@ -129,6 +135,7 @@ package struct Upkeep: Sendable {
         return record
     }
 
+    /// Runs a step for one bucket, and logs its failure unless that is expected.
     private func attempt(_ name: BucketName, _ verb: String, _ step: () async throws -> Void) async
     {
         do {

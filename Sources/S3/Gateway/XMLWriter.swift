@@ -4,6 +4,8 @@ import Bytes
 import Model
 
 /// Writes one of S3's response documents.
+///
+/// A listing writes thousands of elements, so ETags and times go into the buffer without a `String`.
 struct XMLWriter {
     /// The one account that owns everything.
     static let owner = "weed"
@@ -39,6 +41,7 @@ struct XMLWriter {
         tag("</", name)
     }
 
+    /// Adds text, with escapes for the characters that XML would take for markup or drop.
     mutating func text(_ text: [UInt8]) {
         func isSpecial(_ byte: UInt8) -> Bool {
             byte < 0x20 || byte == UInt8(ascii: "&") || byte == UInt8(ascii: "<")
@@ -79,7 +82,7 @@ struct XMLWriter {
     /// Adds a name that the client knows, and encodes it if it would make the document unreadable.
     mutating func add(_ element: StaticString, readable name: [UInt8]) {
         let isPlain = String(decoding: name, as: UTF8.self).unicodeScalars.allSatisfy {
-            $0.value >= 0x20 && $0.value | 1 != 0xffff
+            $0.value >= 0x20 && $0.value != 0xfffe && $0.value != 0xffff
         }
         group(element) { $0.text(isPlain ? name : Array(PercentEncoding.path(name).utf8)) }
     }
@@ -92,6 +95,7 @@ struct XMLWriter {
         buffer.writeString("</\(element.name)>")
     }
 
+    /// Adds a name in a listing, percent-encoded if ``encodesNames`` says so.
     mutating func add(_ element: StaticString, name: [UInt8]) {
         guard encodesNames, !name.allSatisfy(\.isPlainInPath) else {
             return group(element) { $0.text(name) }
@@ -101,6 +105,7 @@ struct XMLWriter {
 
     mutating func add(_ etag: ETag) {
         add(markup: "<ETag>\"")
+        // The offsets lead to the characters 0 to 9, and a to f.
         func digit(_ value: UInt8) -> UInt8 { value &+ (value < 10 ? 0x30 : 0x57) }
         unsafe buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: 2 * etag.md5.count) {
             memory in
@@ -118,8 +123,9 @@ struct XMLWriter {
     mutating func add(_ name: StaticString, time: UInt64) {
         let (days, second) = Int(time / 1000).quotientAndRemainder(dividingBy: 86_400)
         let date = CivilDate(daysSince1970: days)
+        // This gives a value's last two digits as the bytes at `place` and after it in a big-endian word.
         func pair(_ value: Int, at place: UInt64) -> UInt64 {
-            UInt64((value / 10 % 10) << 8 + value % 10) << (48 - 8 * place)
+            UInt64(((value / 10 % 10) << 8) + value % 10) << (48 - 8 * place)
         }
         tag("<", name)
         // The constants are the texts `0000-00-`, `00T00:00` and `:00.000Z`.

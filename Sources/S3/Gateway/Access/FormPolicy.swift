@@ -8,6 +8,7 @@ struct FormPolicy {
     private static let exempt: Set = ["awsaccesskeyid", "signature", "x-amz-signature", "policy"]
 
     let identity: Identity
+    /// The sizes that the file may have.
     private(set) var lengths = 0...CallContext.contentLimit
 
     /// Verifies a form at the Unix second `now`, and returns `nil` if it has no signature.
@@ -46,6 +47,7 @@ struct FormPolicy {
                 covered.insert(name)
             }
         }
+        // A field without a condition would let the holder of the form choose it, as a header or a key.
         for name in form.items.map(\.name) + ["bucket"]
         where !covered.contains(name) && !name.hasPrefix("x-ignore-") {
             throw S3Error.denied(
@@ -53,6 +55,7 @@ struct FormPolicy {
         }
     }
 
+    /// Verifies the signature of the policy, in version 4 or 2.
     private static func signer(of form: Fields, _ keys: KeyRing) throws -> Identity {
         guard let policy = form["policy"] else {
             throw S3Error.invalidArgument("a signed form needs the field policy")
@@ -75,6 +78,10 @@ struct FormPolicy {
             "the form's signature is not that of its policy: check the secret key")
     }
 
+    /// Returns what a condition asks of fields, or narrows ``lengths``.
+    ///
+    /// It has one of the forms `{"acl": "private"}`, `["eq", "$key", "a"]`, `["starts-with", "$key", "a/"]`
+    /// and `["content-length-range", 1, 1000]`.
     private mutating func requirements(of condition: JSONTree) throws -> [(
         name: String, value: String, isPrefix: Bool
     )] {
@@ -100,7 +107,7 @@ struct FormPolicy {
         )
     }
 
-    /// Removes the one escape that policies have, and JSON lacks.
+    /// Turns `\$` into `$`, which is the one escape that policies have, and JSON lacks.
     private static func unescapingDollars(_ bytes: [UInt8]) -> [UInt8] {
         var isEscaped = false
         return bytes.reduce(into: []) { text, byte in
@@ -110,6 +117,7 @@ struct FormPolicy {
         }
     }
 
+    /// Returns the Unix second of a time such as `2026-01-02T15:04:05.000Z`.
     private static func second(_ time: String) -> Int64? {
         guard time.hasSuffix("Z") else { return nil }
         return SignatureClaim.second(time.prefix(19).filter { $0 != "-" && $0 != ":" } + "Z")

@@ -25,6 +25,7 @@ enum LegacyURL {
         else {
             throw S3Error.wrongSignature(of: call)
         }
+        // The signed text has these lines, and then the path with the signed parameters.
         let lines =
             [
                 "\(call.http.method)", call["content-md5"] ?? "", call["content-type"] ?? "",
@@ -35,6 +36,7 @@ enum LegacyURL {
         }
         .map { $1.isEmpty ? $0 : "\($0)=\($1)" }.joined(separator: "&")
         let bucket = call.bucket.map { "/\($0)" } ?? ""
+        // The signed path always begins with the bucket, after which clients differ about a final slash.
         let paths =
             call.name.isEmpty
             ? [bucket + "/", bucket] : [(call.isVirtualHost ? bucket : "") + call.http.path]

@@ -38,6 +38,10 @@ struct Signature {
         }
     }
 
+    /// Returns AWS's *canonical request*, which is the text that the client has signed.
+    ///
+    /// Its lines are the method, the path, the query, each signed header, an empty one, the headers'
+    /// names, and the body's digest.
     private static func canonical(_ call: S3Call, _ claim: SignatureClaim, path: String) throws
         -> [UInt8]
     {
@@ -68,6 +72,7 @@ struct Signature {
                 }
                 let start = text.count
                 text += sent.items[index].value.utf8
+                // Each run of blanks in a value counts as one space.
                 if text[start...].contains(where: \.isBlank) {
                     text[start...] = ArraySlice(
                         text[start...].split(whereSeparator: \.isBlank).joined(separator: [0x20]))
@@ -78,6 +83,7 @@ struct Signature {
         guard let host = sent.index(of: "host"), isSigned[host] else {
             throw claim.malformed("the signed headers must include host")
         }
+        // An unsigned `x-amz-` header could change what a captured request does.
         for index in isSigned.indices where !isSigned[index] {
             // The body's digest is a line of the canonical request anyway.
             guard case let name = sent.items[index].name, name.hasPrefix("x-amz-"),

@@ -33,10 +33,12 @@ struct SignatureClaim {
         defaultPayload = Signature.unsignedPayload
     }
 
+    /// Reads `Authorization: AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`.
     init?(headerOf call: S3Call) throws {
         guard let header = call["authorization"], !header.isEmpty else { return nil }
         guard header.hasPrefix(SigningKey.algorithm) else { throw Self.unsupported }
         let bytes = Array(header.utf8)
+        // The fields end at commas or blanks. Every request comes here, so no `String` is made for them.
         var start = 0
         for end in 0...bytes.count
         where end == bytes.count || bytes[end] == UInt8(ascii: ",") || bytes[end].isBlank {
@@ -66,6 +68,7 @@ struct SignatureClaim {
         let bytes = time.utf8.span
         guard bytes.count == 16, bytes[8] == UInt8(ascii: "T"), bytes[15] == UInt8(ascii: "Z")
         else { return nil }
+        // The fourteen digits become one number, which divisions then take apart.
         var number = 0
         for index in 0..<15 where index != 8 {
             guard (0x30...0x39).contains(bytes[index]) else { return nil }
@@ -79,6 +82,7 @@ struct SignatureClaim {
         return Int64(days * 86_400 + seconds)
     }
 
+    /// Throws unless a header is at most 15 minutes off, or a URL is within its lifetime.
     func checkTime(now: Int64) throws {
         guard let second = Self.second(time) else {
             throw S3Error.denied("the request needs an x-amz-date such as 20260102T150405Z")
@@ -108,6 +112,7 @@ struct SignatureClaim {
         return signer
     }
 
+    /// Returns the error for a malformed signature, whose code depends on where that is.
     func malformed(_ message: String) -> S3Error {
         S3Error(
             isPresigned ? .authorizationQueryParametersError : .authorizationHeaderMalformed,

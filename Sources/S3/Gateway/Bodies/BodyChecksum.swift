@@ -34,6 +34,7 @@ struct BodyChecksum {
 
         /// Returns the algorithm of the checksum in a request's headers or trailer, if it has one.
         init?(_ call: S3Call) throws {
+            // Most requests have no checksum, and this test spares them the arrays below.
             guard
                 call.headers.items.contains(where: { $0.name.hasPrefix(Self.headerPrefix) })
                     || call["x-amz-trailer"] != nil
@@ -60,7 +61,10 @@ struct BodyChecksum {
         }
     }
 
-    /// The effect on CRC-64/NVME of each byte, followed by 0 to 7 others; Debian's ISA-L lacks this CRC.
+    /// The tables for computing CRC-64/NVME by "slicing-by-8"; Debian's ISA-L lacks this CRC.
+    ///
+    /// Entry `256 * n + byte` is the CRC register after that byte and `n` zero bytes, which takes
+    /// `8 + 8 * n` shifts. The eight bytes of a word can thus be looked up independently.
     private static let table: [UInt64] = (0..<2048).map { (index: Int) in
         var crc = UInt64(index % 256)
         let polynomial = Algorithm.crc64nvme.polynomial ?? 0
@@ -111,11 +115,15 @@ struct BodyChecksum {
     }
 
     /// Continues a CRC as if `count` bytes followed whose own CRC is `next`.
+    ///
+    /// Modulo the CRC's polynomial, crc(A B) = crc(A) · x^(8 · count) + crc(B). That holds for the finished
+    /// values too, because the inversion at the end of A cancels the one at the start of B.
     mutating func append(crc next: [UInt8], count: UInt64) {
         guard let polynomial = algorithm.polynomial else {
             preconditionFailure("only CRCs can be combined")
         }
         // In reversed form, the top bit is the polynomial 1, and a shift to the right multiplies by x.
+        // Every polynomial has the term 1, so its own top bit also gives the CRC's width.
         let one: UInt64 = 1 << (63 - polynomial.leadingZeroBitCount)
         func product(_ first: UInt64, _ second: UInt64) -> UInt64 {
             var sum: UInt64 = 0
@@ -126,6 +134,7 @@ struct BodyChecksum {
             }
             return sum
         }
+        // The power begins as x^8, for one byte, and is squared for each bit of the count.
         var power = one >> 8
         for bit in 0..<64 - count.leadingZeroBitCount {
             if count >> bit & 1 == 1 { crc = product(crc, power) }

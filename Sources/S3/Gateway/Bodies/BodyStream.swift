@@ -8,6 +8,8 @@ protocol RawBody: AnyObject {
 }
 
 /// Reads a body no faster than its consumer asks for it; it is confined to the request's event loop.
+///
+/// The connection pushes pieces through `BodySink`, and the consumer pulls them with ``next()``.
 final class BodyStream: BodySink, RawBody {
     /// The unread bytes at which the connection pauses.
     private static let bufferLimit = 256 << 10
@@ -15,8 +17,10 @@ final class BodyStream: BodySink, RawBody {
     let exchange: Exchange
     private var pieces: ArraySlice<ByteBuffer> = []
     private var buffered = 0
+    /// Whether the body has been asked for; a request that is refused before never has it sent.
     private var hasBegun = false
     private var isPaused = false
+    /// How the body has ended, once it has.
     private var outcome: Result<Void, S3Error>?
     private var waiter: CheckedContinuation<Void, Never>?
 
@@ -38,6 +42,7 @@ final class BodyStream: BodySink, RawBody {
                 failed(.disconnected)
             }
         }
+        // Resuming may deliver pieces at once, so the condition is checked again before waiting.
         while pieces.isEmpty, outcome == nil {
             if Swift.exchange(&isPaused, with: false) {
                 exchange.resumeReading()
@@ -50,10 +55,13 @@ final class BodyStream: BodySink, RawBody {
         }
         try outcome?.get()
         guard let piece = pieces.first else { return nil }
+        // An emptied slice would keep its array, and so all earlier pieces.
         pieces = pieces.count == 1 ? [] : pieces.dropFirst()
         buffered -= piece.readableBytes
         return piece
     }
+
+    // MARK: Calls from the connection
 
     func receive(_ piece: ByteBuffer) {
         pieces.append(piece)

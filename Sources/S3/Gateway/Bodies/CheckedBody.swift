@@ -7,13 +7,16 @@ import Model
 
 /// A request's content, which is checked against the length, digests and signatures that came with it.
 final class CheckedBody: ObjectSource {
+    /// The announced length, or else the limit.
     var length: UInt64 { lengths.upperBound }
     /// The lengths that the content may have.
     private var lengths: ClosedRange<UInt64>
+    /// Whether the request states its length, so that any other means a broken transfer.
     private var isAnnounced = false
     private var received: UInt64 = 0
     private let call: S3Call
     private var raw: any RawBody
+    /// The rest of the last piece from the connection, which the next read takes first.
     private var pending = ByteBuffer()
     private var sha256: RunningDigest?
     private var checksum: BodyChecksum?
@@ -35,11 +38,14 @@ final class CheckedBody: ObjectSource {
         self.raw = raw
         self.lengths = lengths
         self.memory = memory
-        // The checksum in a completion is that of the object.
-        guard call.http.method != .post || call.name.isEmpty || raw is FormBody else { return }
+        // The only other POSTs with a body are forms, and batch deletes, which name no object.
+        let isCompletion = call.http.method == .post && !call.name.isEmpty && !(raw is FormBody)
+        // The checksum in a completion is that of the object, and not of this body.
+        guard !isCompletion else { return }
         checksum = try BodyChecksum.Algorithm(call).map(BodyChecksum.init)
     }
 
+    /// Takes the body of a request, whose `x-amz-content-sha256` says how it is framed and signed.
     convenience init(
         _ raw: any RawBody, of call: S3Call, _ signature: Signature?, limit: UInt64,
         in memory: TransferMemory.Share
@@ -47,7 +53,8 @@ final class CheckedBody: ObjectSource {
         throws
     {
         try self.init(raw, of: call, lengths: 0...limit, in: memory)
-        var length = call.http.isChunked ? nil : call.http.contentLength ?? 0
+        // HTTP's own chunked encoding has no length, and is independent of `aws-chunked`.
+        var announced = call.http.isChunked ? nil : call.http.contentLength ?? 0
         switch call["x-amz-content-sha256"] ?? Signature.unsignedPayload {
         case Signature.unsignedPayload: break
         case "STREAMING-UNSIGNED-PAYLOAD-TRAILER": self.raw = ChunkedBody(raw, signedAfter: nil)
@@ -58,16 +65,17 @@ final class CheckedBody: ObjectSource {
             throw S3Error.invalidArgument(
                 "x-amz-content-sha256 is neither a digest nor a supported way of signing")
         }
-        if self.raw !== raw {
-            length = call["x-amz-decoded-content-length"].flatMap { UInt64($0) }
-        } else if let decoded = call["x-amz-decoded-content-length"], UInt64(decoded) != length {
+        if self.raw is ChunkedBody {
+            announced = call["x-amz-decoded-content-length"].flatMap { UInt64($0) }
+        } else if let decoded = call["x-amz-decoded-content-length"], UInt64(decoded) != announced {
             // The framing of the chunks would be stored as content.
             throw S3Error.invalidRequest(
                 "a body in aws-chunked needs an x-amz-content-sha256 that begins with STREAMING")
         }
-        guard let length else { return }
-        guard length <= limit else { throw wrongLength(isLong: true) }
-        lengths = length...length
+        guard let announced else { return }
+        // The client learns of the limit here, so this check comes before the length is adopted.
+        guard announced <= limit else { throw wrongLength(isLong: true) }
+        lengths = announced...announced
         isAnnounced = true
     }
 
@@ -102,6 +110,7 @@ final class CheckedBody: ObjectSource {
             sha256?.update(piece.readableBytesSpan)
             checksum?.update(piece)
             try await hold(bytes.readableBytes + piece.readableBytes, of: count)
+            // A piece that is the whole result needs no copy, and is held only while it is stored.
             if piece.readableBytes == count { return piece }
             bytes.reserveCapacity(minimumWritableBytes: held - bytes.readableBytes)
             bytes.writeImmutableBuffer(piece)

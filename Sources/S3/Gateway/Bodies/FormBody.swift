@@ -3,7 +3,7 @@ import HTTPServer
 
 /// A browser's upload: some fields, and then a file, which is streamed.
 final class FormBody: RawBody {
-    /// The most bytes before the file, all of which are read before a signature can be checked.
+    /// The most bytes in the fields' names and values, which are all read before a signature can be checked.
     private static let fieldsLimit = 20 << 10
 
     private let raw: any RawBody
@@ -34,6 +34,7 @@ final class FormBody: RawBody {
         while size <= Self.fieldsLimit, found.count <= Fields.limit {
             switch try await event() {
             case .part(let part) where part.fieldName.lowercased() == "file":
+                // The parser decodes no Content-Transfer-Encoding, so the file would be stored encoded.
                 guard part.doubt != .transferEncoding else {
                     throw Self.malformed(.transferEncoding)
                 }
@@ -55,6 +56,7 @@ final class FormBody: RawBody {
         )
     }
 
+    /// Keeps the fields as text, with the file's name in place of each `${filename}`.
     private func adopt(_ found: [(name: String, value: [UInt8])], filename: String) throws {
         let base = filename.split { $0 == "/" || $0 == "\\" }.last ?? ""
         var size = 0
@@ -82,7 +84,8 @@ final class FormBody: RawBody {
             } catch {
                 throw Self.malformed(error)
             }
-            // The parser and the fields each have a copy.
+            // A piece is paid for only when another is needed, so a form that arrives at once pays
+            // nothing. The parser and the fields each have a copy.
             try waitingShare?.take(2 * exchange(&unpaid, with: 0))
             guard let piece = try await raw.next() else { throw Self.malformed(.unexpectedEnd) }
             unpaid = UInt64(piece.readableBytes)
@@ -94,7 +97,8 @@ final class FormBody: RawBody {
         if hasEnded { return nil }
         if case .data(let bytes) = try await event() { return bytes }
         hasEnded = true
-        // Fields after the file are ignored, but anything else shows that the file has the boundary in it.
+        // A file that has the boundary in it ends early, and its rest then looks like a part without
+        // proper headers. Real fields after the file are ignored, and the server discards them unread.
         if case .part(let part) = try await event(), !part.isWellFormed {
             throw Self.malformed(.afterFile)
         }

@@ -7,6 +7,7 @@ struct StoredChecksum {
     let algorithm: BodyChecksum.Algorithm
     let value: String
 
+    /// Base64 has no hyphen, so one shows the number of parts.
     private var type: String {
         value.contains("-") ? UploadChecksum.composite : UploadChecksum.full
     }
@@ -22,6 +23,7 @@ struct StoredChecksum {
 }
 
 extension NameRecord {
+    /// The record's checksum; it has at most one.
     var checksum: StoredChecksum? {
         guard let header = headers.first(where: \.isChecksum),
             let algorithm = BodyChecksum.Algorithm.allCases.first(where: {
@@ -39,6 +41,7 @@ extension ObjectSource {
     }
 }
 
+/// Passes a source's bytes on, and returns its own checksum in place of the source's verified one.
 private final class SummingSource: ObjectSource {
     private let source: any ObjectSource
     private var checksum: BodyChecksum

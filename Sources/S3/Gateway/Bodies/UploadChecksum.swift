@@ -3,6 +3,9 @@ import Bytes
 import Digests
 
 /// How the checksum of an upload follows from those of its parts.
+///
+/// A *composite* checksum is that of the parts' checksums, followed by their number. A *full* one is
+/// that of the object's bytes, which only CRCs can get from the parts' without reading them.
 struct UploadChecksum {
     static let algorithmHeader = "x-amz-checksum-algorithm"
     static let typeHeader = "x-amz-checksum-type"
@@ -15,6 +18,7 @@ struct UploadChecksum {
     init?(algorithm name: String?, type: String?) throws {
         guard let name, !name.isEmpty else { return nil }
         algorithm = try BodyChecksum.Algorithm(named: name)
+        // The first type is S3's default.
         let types =
             switch algorithm {
             case .crc32, .crc32c: [Self.composite, Self.full]
@@ -60,6 +64,7 @@ struct UploadChecksum {
         }
         let bare = sum.finish()
         let value = type == Self.full ? bare : "\(bare)-\(parts.count)"
+        // The completion may state the algorithm, the type and the value, or leave each out.
         guard try [nil, algorithm].contains(BodyChecksum.Algorithm(call)),
             [nil, type].contains(call[Self.typeHeader]?.uppercased()),
             [nil, bare, value].contains(call[algorithm.header])

@@ -13,6 +13,7 @@ struct BucketCalls {
     let context: CallContext
     let bucket: BucketHandle
 
+    /// Serves ListBuckets, with the buckets that the caller may see.
     static func listAll(_ context: CallContext) async throws -> S3Response {
         let query = context.call.query
         let all = try await BucketLife.all(context.cluster).filter {
@@ -47,6 +48,7 @@ struct BucketCalls {
             let skipped = S3Error(.serviceUnavailable, "the bucket is unavailable: try again")
             var results = [Result<Value, S3Error>](repeating: .failure(skipped), count: items.count)
             for (index, item) in items.enumerated() {
+                // Once the window is full, each new item waits for an earlier one.
                 if index >= window, let (done, result) = await group.next() {
                     results[done] = result
                     if case .failure(let error) = result, error.status == 503 { break }
@@ -101,7 +103,9 @@ struct BucketCalls {
         }
     }
 
+    /// Serves DeleteObjects, in which each object is authorized, and can fail, by itself.
     func deleteObjects() async throws -> S3Response {
+        // A missing bucket fails the request, and not each of its objects.
         _ = try await head()
         let document = try await context.document("Delete")
         let objects = document.all("Object")

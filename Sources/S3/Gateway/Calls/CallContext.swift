@@ -40,7 +40,9 @@ final class CallContext {
     private let stream: BodyStream
     /// Who has signed the request, in whichever way.
     private(set) var signer: Identity?
+    /// The verified signature, to which those of a body's chunks are chained.
     private var signature: Signature?
+    /// A form that has been read up to its file, and the sizes that its policy allows.
     private var form: (body: FormBody, lengths: ClosedRange<UInt64>)?
 
     init(
@@ -66,6 +68,7 @@ final class CallContext {
     func authenticate() throws {
         let now = now
         signature = try Signature(call, keys, now: now)
+        // Signature Version 2 is accepted only in URLs, so it counts as presigned.
         try accept(
             signature?.identity ?? LegacyURL.signer(of: call, keys, now: now),
             isPresigned: signature?.isPresigned ?? true, now: now)
@@ -112,6 +115,7 @@ final class CallContext {
         try memory.take(min(length, 1 << UInt64(shared.cache.settings.chunkBits)))
     }
 
+    /// Returns the content of a put, which is the body or the file of a form.
     func content() throws -> CheckedBody {
         try form.map { try CheckedBody($0.body, of: call, lengths: $0.lengths, in: memory) }
             ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit, in: memory)
@@ -122,6 +126,7 @@ final class CallContext {
         try XMLTree(await body(limit: Self.documentLimit), root: root)
     }
 
+    /// Reads and verifies a whole body that is a document.
     func body(limit: UInt64) async throws -> [UInt8] {
         let body = try CheckedBody(stream, of: call, signature, limit: limit, in: memory)
         let buffer = try await body.read(Int(body.length))

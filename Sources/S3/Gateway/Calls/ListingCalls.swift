@@ -19,6 +19,7 @@ struct ListingCalls {
         /// The entry after which the next page begins.
         var last: ListedName? { isTruncated ? names.last : nil }
 
+        /// Writes the page; `head` adds a listing's own elements, and `fields` those of each entry.
         func response(
             _ root: StaticString, entry: StaticString, encodesPrefix: Bool = true,
             head: (inout XMLWriter) -> Void,
@@ -28,10 +29,11 @@ struct ListingCalls {
                 xml.encodesNames = encodesNames
                 xml.reserve(256 * names.count)
                 head(&xml)
-                // AWS's clients do not decode the prefix in a listing of version 1.
-                xml.encodesNames =
-                    encodesNames
-                    && (encodesPrefix || query.prefix.contains { $0 < 0x20 && $0 != 0x0a })
+                // AWS's clients do not decode the prefix in a listing of version 1. It is encoded all
+                // the same if it has a control character, most of which would make the XML unreadable.
+                // A line feed is valid XML, and Ceph's tests expect it as it is.
+                let hasControl = query.prefix.contains { $0 < 0x20 && $0 != 0x0a }
+                xml.encodesNames = encodesNames && (encodesPrefix || hasControl)
                 xml.add("Prefix", name: query.prefix)
                 xml.encodesNames = encodesNames
                 if !query.delimiter.isEmpty { xml.add("Delimiter", name: query.delimiter) }
@@ -66,6 +68,7 @@ struct ListingCalls {
         query.afterUpload = call.query["upload-id-marker"].flatMap { UploadID($0) }
         query.limit = min(
             query.limit, try call.number(ofUploads ? "max-uploads" : "max-keys") ?? .max)
+        // The limit only bounds the request. It is generous, since clients append to a name to skip past it.
         guard max(query.prefix.count, query.delimiter.count, marker.count) <= 2 * S3Call.nameLimit
         else {
             throw S3Error.invalidArgument(
@@ -82,6 +85,7 @@ struct ListingCalls {
         xml.add("Size", number: object.size)
     }
 
+    /// Serves ListObjects, or ListObjectsV2.
     func objects() async throws -> S3Response {
         if call.query["list-type"] == "2" { return try await objectsByToken() }
         let page = try await page(after: call.bytes("marker"))
@@ -95,6 +99,7 @@ struct ListingCalls {
         }
     }
 
+    /// Serves ListObjectsV2, whose token is the last name of the previous page in Base64.
     private func objectsByToken() async throws -> S3Response {
         let token = call.query["continuation-token"]
         guard let marker = Base64.decodeURL((token ?? "")[...]) else {
@@ -115,6 +120,7 @@ struct ListingCalls {
         }
     }
 
+    /// Serves ListObjectVersions, in which each object has the one version `null`.
     func versions() async throws -> S3Response {
         let page = try await page(after: call.bytes("key-marker"))
         return page.response("ListVersionsResult", entry: "Version") { xml in
@@ -132,6 +138,7 @@ struct ListingCalls {
         }
     }
 
+    /// Serves ListMultipartUploads.
     func uploads() async throws -> S3Response {
         let page = try await page(after: call.bytes("key-marker"), ofUploads: true)
         return page.response("ListMultipartUploadsResult", entry: "Upload") { xml in

@@ -10,6 +10,7 @@ struct ObjectCalls {
 
     private var call: S3Call { context.call }
 
+    /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:if:)`` has the steps.
     func put() async throws -> S3Response {
         guard call.query["partNumber"] == nil else {
             throw S3Error.invalidArgument("a part needs its uploadId")
@@ -29,6 +30,7 @@ struct ObjectCalls {
             throw S3Error.invalidArgument("x-amz-metadata-directive must be COPY or REPLACE")
         }
         let replacement = directive == "REPLACE" ? try call.objectHeaders() : nil
+        // The copy computes its own checksum, because that of a multipart source would not fit it.
         func headers(_ source: NameRecord) -> [ObjectHeader] {
             replacement ?? source.headers.filter { !$0.isChecksum }
         }
@@ -36,6 +38,7 @@ struct ObjectCalls {
             BodyChecksum.Algorithm.init(named:))
         let isOntoItself =
             try call.copySource().map { $0 == (object.bucket.name, object.name) } == true
+        // A copy onto itself changes only the headers, unless a new checksum needs the bytes.
         if !isOntoItself || algorithm != nil, let source = try await context.copySource() {
             return try await object.put(
                 source.adding(algorithm ?? source.record.checksum?.algorithm),
@@ -66,6 +69,7 @@ struct ObjectCalls {
             target.hasPrefix("http://") || target.hasPrefix("https://")
         {
             response = S3Response(status: 303)
+            // S3 adds three parameters to the target's query, which ends at a fragment.
             let base = target.prefix { $0 != "#" }
             location =
                 "\(base)\(base.contains("?") ? "&" : "?")bucket=\(object.bucket.name)"

@@ -13,6 +13,7 @@ struct ReadCall {
 
     private var call: S3Call { context.call }
 
+    /// Serves GetObject and HeadObject, with a thumbnail if the query has image parameters.
     func get() async throws -> S3Response {
         guard call.http.hasQuery, var resize = Resize(call.query.items),
             let images = context.shared.images
@@ -74,9 +75,11 @@ struct ReadCall {
         return (response, call.http.method == .get ? range : 0..<0)
     }
 
+    /// Sends the stored bytes; ``BucketObject/get(pieceLimit:_:)`` has the steps.
     private func getAsStored() async throws -> S3Response {
         var response = S3Response()
         let pieceLimit = context.memory.pieceLimit
+        // The head is made anew for each version that the get tries, so it fits the bytes that follow.
         let reader = try await object.get(pieceLimit: pieceLimit) { record in
             let range: Range<UInt64>
             (response, range) = try head(of: record)
@@ -111,12 +114,14 @@ struct ReadCall {
         guard number <= max(1, record.etag.parts) else {
             throw S3Error(.invalidPartNumber, "the object has no part \(number)")
         }
+        // A part begins after the extents of all earlier parts.
         func start(_ part: Int) -> UInt64 {
             record.extents.reduce(0) { $0 + ($1.part < part ? UInt64($1.size) : 0) }
         }
         return start(number)..<start(number + 1)
     }
 
+    /// Returns the response's headers; the stored checksum describes only a whole object.
     private func headers(of record: NameRecord, isWhole: Bool) throws -> [ObjectHeader] {
         var headers: [ObjectHeader] = []
         headers.reserveCapacity(record.headers.count + 6)

@@ -12,6 +12,7 @@ struct SettingCalls {
     private var call: S3Call { context.call }
     private var setting: Setting { Setting(call) }
 
+    /// Throws unless the call's bucket or object exists.
     private func requireSubject() async throws {
         if call.name.isEmpty {
             _ = try await BucketLife(bucket).creationTime()
@@ -20,6 +21,7 @@ struct SettingCalls {
         }
     }
 
+    /// Answers for a setting that the gateway lacks, and that is therefore never set.
     func getDefault() async throws -> S3Response {
         try await requireSubject()
         return try DefaultSettings.response(to: call)
@@ -29,6 +31,7 @@ struct SettingCalls {
         guard let bytes = try await BucketConfiguration(of: bucket)[setting] else {
             throw setting.absence
         }
+        // Only policies that open the bucket to everyone can be stored; see ``PublicPolicy``.
         if call.query["policyStatus"] != nil {
             return .document("PolicyStatus") { $0.add("IsPublic", true) }
         }
@@ -57,6 +60,7 @@ struct SettingCalls {
 
     // MARK: ACLs, which only describe what the policy and the key file decide
 
+    /// Returns whether everyone may read the object; for a bucket, whether that holds for all objects.
     private func isPublic() async throws -> Bool {
         let everyone = try await context.settings(of: bucket.name).everyone
         return [everyone, context.anonymous].contains { $0.may(.read, bucket.name, call.name) }
@@ -64,15 +68,19 @@ struct SettingCalls {
 
     /// Throws unless a canned ACL asks for what is the case.
     ///
-    /// Clients send `private` with every upload, where it does not override a policy at AWS either.
+    /// Clients send `private` with every upload, where it does not override a policy at AWS either. So
+    /// it is compared with the policy only if it `isExplicit`, in a call that sets nothing but the ACL.
     func require(acl: String, isExplicit: Bool = false) async throws {
-        switch acl {
-        case "private", "bucket-owner-full-control", "bucket-owner-read":
-            guard isExplicit, try await isPublic() else { return }
-        case "public-read": if try await isPublic() { return }
-        case "public-read-write", "authenticated-read", "aws-exec-read", "log-delivery-write": break
-        default: throw S3Error.invalidArgument("x-amz-acl must be private or public-read")
-        }
+        let isTrue =
+            switch acl {
+            case "private", "bucket-owner-full-control", "bucket-owner-read":
+                isExplicit ? try await !isPublic() : true
+            case "public-read": try await isPublic()
+            case "public-read-write", "authenticated-read", "aws-exec-read", "log-delivery-write":
+                false
+            default: throw S3Error.invalidArgument("x-amz-acl must be private or public-read")
+            }
+        guard !isTrue else { return }
         throw S3Error.notImplemented(
             "an ACL that differs from the bucket's policy: put or delete a policy that allows s3:GetObject to *"
         )

@@ -20,6 +20,7 @@ enum Thumbnail {
         @Sendable func read(_ range: Range<UInt64>) async throws -> ByteBuffer {
             try await ObjectReader(range, of: record, in: bucket).next() ?? ByteBuffer()
         }
+        // The first twelve bytes tell an image's format, whatever its name or type says.
         guard let file = record.extents.first?.first,
             let format = ImageFormat(
                 signature: Array(try await read(0..<min(record.size, 12)).readableBytesView))
@@ -34,6 +35,7 @@ enum Thumbnail {
                 do { deliver(.success(try await read(range))) } catch { deliver(.failure(error)) }
             }
         }
+        // The record's tag changes with each put, so the cache never serves an earlier version.
         let version = ImageVersion(file: file, checksum: 0, writtenAt: record.tag, isChunked: false)
         let outcome = await withCheckedContinuation { waiter in
             images.submit(.resize(resize, format), source: source, version: version, for: caller) {
@@ -42,6 +44,8 @@ enum Thumbnail {
         }
         switch outcome {
         case .changed(let image):
+            // Conditions and ranges work on a record, so the image gets one with its ETag and size.
+            // Nothing reads the extent, which only carries that size.
             var description = record
             description.etag = ETag(md5: HashFunction.md5.digest(image.bytes.readableBytesSpan))
             description.extents = [Extent(first: file, chunkBits: 0)]

@@ -26,6 +26,7 @@ struct UploadCalls {
         }
     }
 
+    /// Serves CreateMultipartUpload, and stores the kind of checksum with the upload's headers.
     func begin() async throws -> S3Response {
         let checksum =
             try UploadChecksum(
@@ -38,6 +39,7 @@ struct UploadCalls {
         return response
     }
 
+    /// Serves UploadPart and UploadPartCopy.
     func putPart() async throws -> S3Response {
         let upload = try upload()
         guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
@@ -48,6 +50,8 @@ struct UploadCalls {
             return .copied(
                 try await upload.put(part: number, source.adding(algorithm)), "CopyPartResult")
         }
+        // The completion needs the upload's kind of checksum from every part. If the client sends
+        // none, or another, the gateway verifies what it sends and computes the missing one.
         let missing = try BodyChecksum.Algorithm(call) == algorithm ? nil : algorithm
         return .stored(try await upload.put(part: number, context.content().adding(missing)))
     }
@@ -81,9 +85,9 @@ struct UploadCalls {
         }
     }
 
+    /// Serves CompleteMultipartUpload: checks the client's list, and passes it to ``MultipartUpload``.
     func complete() async throws -> S3Response {
         let upload = try upload()
-
         let listed = try await context.document("CompleteMultipartUpload").all("Part")
         let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
         guard !listed.isEmpty, numbers.count == listed.count else {
@@ -97,9 +101,13 @@ struct UploadCalls {
             guard let entry = wanted[part.number],
                 part.record.etag.isNamed(by: (entry["ETag"] ?? "")[...])
             else { return false }
-            let sum = part.record.checksum
-            return BodyChecksum.Algorithm.allCases.allSatisfy {
-                [nil, "", sum?.algorithm == $0 ? sum?.value : nil].contains(entry["\($0.element)"])
+            // Every checksum that the entry states must be the part's; an empty element states none.
+            let stored = part.record.checksum
+            return BodyChecksum.Algorithm.allCases.allSatisfy { algorithm in
+                guard let stated = entry["\(algorithm.element)"], !stated.isEmpty else {
+                    return true
+                }
+                return stored?.algorithm == algorithm && stored?.value == stated
             }
         }
         let record = try await upload.complete(
@@ -118,6 +126,7 @@ struct UploadCalls {
             throw S3Error.invalidRequest(
                 "x-amz-mp-object-size differs from the \(size) bytes of the parts")
         }
+        // A checksum that only the completion states is verified too, from those that the parts came with.
         guard
             let checksum = try UploadChecksum(stored: stored)
                 ?? UploadChecksum(

@@ -3,6 +3,10 @@ import HTTPServer
 import Model
 
 /// Reads a key file in the format of SeaweedFS's `-s3.config`, and names all that it does not obey.
+///
+/// A *further* field is any but those that grant access. Such a field can *disable* a key, as the file's
+/// author wants. If the gateway cannot tell what the author wants, it *switches* the key *off*, which
+/// status reports as a problem. ``KeyFinding/Kind`` says where each other finding shows.
 struct KeyFile {
     typealias Invalid = KeyRing.Invalid
     private typealias Field = KeyFileValue.Field
@@ -26,9 +30,9 @@ struct KeyFile {
     private(set) var anonymous = Identity.nobody
     private(set) var findings: [KeyFinding] = []
     private let environment: (String) -> String?
-    /// The credentials that the file disables, which another entry must not bring back.
+    /// The credentials that are disabled or switched off; no other entry may enable the same key.
     private var revoked: [(accessKey: String, secret: String?, place: String)] = []
-    /// The disabled identities that have no credentials, and so can only mean a namesake.
+    /// The disabled identities without credentials, which can only mean another one of the same name.
     private var revokedNames: Set<String> = []
 
     init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
@@ -54,18 +58,18 @@ struct KeyFile {
             guard exchange(&hasAnonymous, with: true) else { continue }
             note(.ineffective, #"identity "anonymous" occurs again, and only the last one counts"#)
         }
-        switchOffRevokedTwins()
+        switchOffContradictions()
     }
 
     /// Switches off the keys that one entry enables and another disables.
-    private mutating func switchOffRevokedTwins() {
+    private mutating func switchOffContradictions() {
         for (accessKey, secret, place) in revoked {
             guard let key = keys[accessKey] else { continue }
             // An operator who rotates a secret may keep the old one in a disabled credential.
             guard secret == nil || secret == key.secret else {
                 note(
                     .ineffective,
-                    "\(place) is disabled, but its accessKey works with another secretKey")
+                    "\(place) is off, but its accessKey works with another secretKey")
                 continue
             }
             keys[accessKey] = nil
@@ -101,6 +105,7 @@ struct KeyFile {
                 "the keys in \(field.name.shown) do not work: add each to the credentials of an identity"
             )
         default:
+            // A field that looks like a restriction gets a note in status, and a remark only a log line.
             let isRemark = FurtherField(field) == .remark
             note(isRemark ? .ignored : .ineffective, "the field \(field.name.shown) is ignored")
         }
@@ -133,6 +138,7 @@ struct KeyFile {
                 value, at: "\(entry.path).credentials[\(index)]", known: ["accessKey", "secretKey"])
             try add(credential, to: identity, isOn: standing.isOn, "key \(index + 1) of \(place)")
         }
+        // The identity named `anonymous` stands for unsigned requests.
         guard name != Identity.nobody.name else { return identity }
         if credentials.isEmpty, !standing.isOn { revokedNames.insert(name) }
         if credentials.isEmpty, standing.isOn {
@@ -180,7 +186,7 @@ struct KeyFile {
         HTTPDate.format(unixSeconds: max(0, second))
     }
 
-    /// Returns what an action grants, or `nil` after naming one that grants nothing.
+    /// Returns an action's grant, or `nil` if it can have none, and names what may surprise its author.
     private mutating func grant(for action: String, of place: String) throws(Invalid)
         -> Identity.Grant?
     {
@@ -208,10 +214,13 @@ struct KeyFile {
         return grant
     }
 
+    /// Adds a credential as a key, or remembers that it must not work.
     private mutating func add(_ entry: Entry, to owner: Identity, isOn: Bool, _ place: String)
         throws(Invalid)
     {
-        let written = try [entry.text("accessKey"), entry.text("secretKey")]
+        let accessText = try entry.text("accessKey")
+        let secretText = try entry.text("secretKey")
+        let written = [accessText, secretText]
         let standing = isOn ? judge(entry, of: place) : Standing(isOn: false)
         let templates = written.compactMap(KeyTemplate.init)
         if standing.isOn, templates.count < written.count {
@@ -222,10 +231,12 @@ struct KeyFile {
         }
         guard standing.isOn, templates.count == written.count else {
             // The variables of a revoked key may be gone.
-            let filled = written.map { try? KeyTemplate($0)?.filled(from: environment) }
-            guard let accessKey = filled[0] else { return }
+            let secret = try? KeyTemplate(secretText)?.filled(from: environment)
+            guard let accessKey = try? KeyTemplate(accessText)?.filled(from: environment) else {
+                return
+            }
             disabledKeys.insert(accessKey)
-            revoked.append((accessKey, filled[1], place))
+            revoked.append((accessKey, secret, place))
             return
         }
         if written.contains(where: {
@@ -238,6 +249,7 @@ struct KeyFile {
         let accessKey = try key(from: templates[0], place)
         var identity = owner
         identity.expiresAt = min(owner.expiresAt, standing.expiresAt)
+        // Two keys whose hashes collided would only share their part of the transfer memory.
         identity.keyID = accessKey.hashValue
         let key = Key(secret: try key(from: templates[1], place), identity: identity)
         guard keys.updateValue(key, forKey: accessKey) == nil else {

@@ -11,6 +11,7 @@ struct Conditions: Sendable {
     init(match: String?) { self.match = match }
 
     init(_ call: S3Call, prefix: String = "") {
+        // Most requests have no condition, and this test spares them four lookups.
         guard !prefix.isEmpty || call.http.hasHeader(prefix: "if-") else { return }
         match = call[prefix + "if-match"]
         noneMatch = call[prefix + "if-none-match"]
@@ -18,6 +19,7 @@ struct Conditions: Sendable {
         unmodifiedSince = call[prefix + "if-unmodified-since"].flatMap { HTTPDate.parse($0) }
     }
 
+    /// Returns whether a header's list of ETags has the record's, or `*`.
     private static func lists(_ record: NameRecord, _ tags: String) -> Bool {
         tags.listItems.contains {
             $0 == "*" || record.etag.isNamed(by: $0.hasPrefix("W/") ? $0.dropFirst(2) : $0)
@@ -26,6 +28,7 @@ struct Conditions: Sendable {
 
     /// Returns whether a read has to send the object, or throws if it must not.
     func isModified(_ record: NameRecord) throws -> Bool {
+        // As in RFC 9110, a date counts only if the request has no ETag for the same question.
         let second = Int64(record.modified / 1000)
         guard match.map({ Self.lists(record, $0) }) ?? (second <= unmodifiedSince ?? .max) else {
             throw S3Error.preconditionFailed

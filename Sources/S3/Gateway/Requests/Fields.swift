@@ -12,6 +12,7 @@ struct Fields: Sendable {
         items.reserveCapacity(8)
         request.forEachHeader { name, value in
             guard items.count <= Self.limit else { return }
+            // Names are ASCII, so setting one bit of each capital letter is enough, and much faster.
             let lowered = unsafe String(unsafeUninitializedCapacity: name.count) { text in
                 for index in name.indices {
                     unsafe text[index] =

@@ -34,6 +34,7 @@ enum JSONTree: Decodable, Equatable {
         }
     }
 
+    /// Counts the colons outside of strings, of which the text has one for each field.
     private static func colons(in bytes: [UInt8]) -> Int {
         var isQuoted = false
         var isEscaped = false

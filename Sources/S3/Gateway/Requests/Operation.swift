@@ -38,6 +38,7 @@ enum Operation: CaseIterable {
     /// Throws if a header or version asks for a missing feature.
     static func checkFeatures(of call: S3Call) throws {
         for (name, value) in call.headers.items where name.hasPrefix("x-amz-") && !value.isEmpty {
+            // Every signed request has the first two, which are thus spared the search.
             guard name != "x-amz-date", name != "x-amz-content-sha256",
                 let refused = Self.refusedHeaders.first(where: { name.hasPrefix($0.prefix) }),
                 !refused.harmless.contains(value)
@@ -54,7 +55,9 @@ enum Operation: CaseIterable {
     init(_ call: S3Call) throws {
         let method = call.http.method
         let isReading = method == .get || method == .head
-        // A parameter of a future call must not turn that call into a plain put or delete.
+        // A parameter of a future call must not turn that call into a plain put or delete. So in a
+        // request that changes something, any parameter without a value counts as a subresource.
+        // Several of them match no call, and are refused.
         let subresource = call.query.items.filter { name, value in
             Self.subresources.contains(name)
                 || (!isReading && value.isEmpty && !name.lowercased().hasPrefix("x-"))

@@ -59,6 +59,7 @@ final class S3Call {
         }
     }
 
+    /// Returns the part of a `Host` header before one of the domains, which is a bucket's name.
     private static func label(in header: String, below domains: [String]) -> [UInt8]? {
         var host = Array(header.utf8)
         host.removeSubrange((host.firstIndex(of: UInt8(ascii: ":")) ?? host.count)...)
@@ -90,6 +91,7 @@ final class S3Call {
         .invalidURI,
         "the URL must be percent-encoded UTF-8, with at most \(Fields.limit) parameters")
 
+    /// Splits `bucket/name`, and checks both.
     private static func split(_ path: [UInt8]) throws -> (BucketName, [UInt8]) {
         let first = path.prefix { $0 != UInt8(ascii: "/") }
         guard let bucket = BucketName(String(decoding: first, as: UTF8.self)) else {
@@ -133,6 +135,7 @@ final class S3Call {
         return number
     }
 
+    /// Returns the object that `x-amz-copy-source` names, as `bucket/name` with an optional version.
     func copySource() throws -> (bucket: BucketName, name: [UInt8])? {
         guard let text = self["x-amz-copy-source"] else { return nil }
         let path = text.utf8.prefix { $0 != UInt8(ascii: "?") }
@@ -152,6 +155,7 @@ final class S3Call {
     /// Returns the headers to store with a new object.
     func objectHeaders() throws -> [ObjectHeader] {
         var stored = headers.items.filter { $0.name.hasPrefix(Self.metadataPrefix) }
+        // The limit on metadata counts names without their prefix, and that on all headers with it.
         func size(omitting omitted: Int) -> Int {
             stored.reduce(0) { $0 + $1.name.utf8.count - omitted + $1.value.utf8.count }
         }
@@ -162,6 +166,7 @@ final class S3Call {
         }
         for name in Self.contentHeaders {
             guard var value = headers[name] else { continue }
+            // This encoding describes the request, and is gone from the stored bytes.
             if name == "content-encoding", value.listItems.contains("aws-chunked") {
                 value = value.listItems.filter { $0 != "aws-chunked" }.joined(separator: ", ")
             }

@@ -40,6 +40,7 @@ struct CORSRules: Sendable {
     private static let limit = 100
 
     private let rules: [Rule]
+    /// The document as it is stored and returned.
     let text: String
 
     init(_ bytes: [UInt8]) throws {
@@ -55,6 +56,7 @@ struct CORSRules: Sendable {
             })
     }
 
+    /// Returns whether a text matches one of the patterns, in which one `*` stands for any text.
     private static func fits(_ text: some StringProtocol, anyOf patterns: [String]) -> Bool {
         patterns.contains { pattern in
             guard let star = pattern.utf8.firstIndex(of: UInt8(ascii: "*")) else {
@@ -76,6 +78,7 @@ struct CORSRules: Sendable {
                     && asked.allSatisfy { Self.fits($0, anyOf: rule.headers) }
             })
         else { return nil }
+        // Browsers refuse credentials together with the origin `*`.
         let isForAll = rule.origins.contains("*")
         let values = [
             ("Allow-Origin", isForAll ? "*" : origin),

@@ -2,6 +2,7 @@ import HTTPServer
 
 /// Answers a read of a setting that the gateway lacks, as S3 does where it was never set.
 enum DefaultSettings {
+    /// The settings whose absence is an error, by their parameters.
     private static let errors: [String: S3ErrorCode] = [
         "encryption": .serverSideEncryptionConfigurationNotFoundError,
         "object-lock": .objectLockConfigurationNotFoundError,
@@ -11,6 +12,7 @@ enum DefaultSettings {
         "website": .noSuchWebsiteConfiguration,
     ]
     private static let emptyList: StaticString = "<IsTruncated>false</IsTruncated>"
+    /// The settings that read as an empty or default document.
     private static let documents: [String: (root: StaticString, content: StaticString)] = [
         "location": ("LocationConstraint", ""), "versioning": ("VersioningConfiguration", ""),
         "accelerate": ("AccelerateConfiguration", ""),
@@ -33,6 +35,7 @@ enum DefaultSettings {
             return .document("Tagging") { $0.group("TagSet") { _ in } }
         }
         let name = ofBuckets.first { call.query[$0] != nil } ?? ""
+        // With an `id`, the call asks for one entry of a list, which is empty.
         guard let (root, content) = documents[name], call.query["id"] == nil else {
             throw S3Error(errors[name] ?? .noSuchConfiguration, "the bucket has no setting \(name)")
         }

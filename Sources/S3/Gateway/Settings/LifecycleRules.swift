@@ -39,7 +39,9 @@ struct LifecycleRules {
             })
     }
 
+    /// Checks a rule, even a disabled one, and adds an expiry for each action of an enabled one.
     private mutating func add(_ rule: XMLTree) throws {
+        // Each action has the element that holds its number of days.
         let actions = [
             "Expiration": "Days", "AbortIncompleteMultipartUpload": "DaysAfterInitiation",
         ]
@@ -55,6 +57,7 @@ struct LifecycleRules {
         let prefix = try Self.prefix(of: rule)
         for action in rule.children {
             guard let unit = actions[action.name] else { continue }
+            // Objects have no versions, so this element is harmless if it asks for nothing.
             let marker = "ExpiredObjectDeleteMarker"
             try action.allow(once: action.texts(marker) == ["false"] ? [unit, marker] : [unit])
             guard let days = UInt32(try action.texts(unit).first ?? ""),
@@ -72,6 +75,7 @@ struct LifecycleRules {
 
     /// Returns a rule's prefix, or throws for any other filter, without which the rule would delete too much.
     private static func prefix(of rule: XMLTree) throws -> [UInt8] {
+        // The prefix can be in the rule, in its filter, or in that filter's `And`.
         var prefixes = try rule.texts("Prefix")
         for filter in rule.all("Filter") {
             try filter.allow(once: ["Prefix", "And"])

@@ -18,6 +18,7 @@ enum PublicPolicy {
             grants: try statements.flatMap { try grants(of: $0.fields, for: bucket) })
     }
 
+    /// Translates a statement into the actions of a key file, or throws if a part would be ignored.
     private static func grants(of statement: [String: JSONTree], for bucket: BucketName) throws
         -> [Identity.Grant]
     {
@@ -45,6 +46,7 @@ enum PublicPolicy {
                 throw malformed("a Resource must be \(own), or begin with \(own)/")
             }
             let rest = String(decoding: resource.utf8.dropFirst(own.utf8.count), as: UTF8.self)
+            // Listing applies to the bucket's own resource, and reading to those of its objects.
             guard actions.contains(rest.isEmpty ? "s3:listbucket" : "s3:getobject") else {
                 continue
             }
@@ -67,7 +69,9 @@ enum PublicPolicy {
         return grants
     }
 
-    /// Returns what a condition lets everyone list; a longer prefix shows nothing that its own does not.
+    /// Returns the paths that a condition on `s3:prefix` lets everyone list.
+    ///
+    /// Even `StringEquals` allows the longer prefixes, which show nothing that the stated one does not.
     private static func patterns(of condition: JSONTree) throws -> [String] {
         guard condition.fields.count == 1, let (test, values) = condition.fields.first,
             ["StringEquals", "StringLike"].contains(test),
