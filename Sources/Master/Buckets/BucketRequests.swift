@@ -155,9 +155,8 @@ struct BucketRequests {
         let topology = core.topology
         for id in topology.volumes(ofCollection: collection).sorted().prefix(Self.markerProbes) {
             for key in topology.replicaServers[id] ?? ServerList() {
-                let marker = await topology.servers[key]?.peer.stat(
-                    BucketName.markerKey, in: VolumeName(collection: collection, id: id))
-                if case .there? = marker?.file { return bucket }
+                let volume = VolumeName(collection: collection, id: id)
+                if case .there? = await topology.marker(in: volume, on: key) { return bucket }
             }
         }
         return nil

@@ -83,10 +83,10 @@ package struct MarkerSurvey: Sendable {
         guard let set = ReplicaSet(id, in: topology), set.isLive else { return nil }
         var answer: Bool?
         for member in set.members where !member.server.isSilent {
-            let marker = await topology.servers[member.server.key]?.peer.stat(
-                BucketName.markerKey, in: VolumeName(collection: set.row.collection, id: id))
+            let marker = await topology.marker(
+                in: VolumeName(collection: set.row.collection, id: id), on: member.server.key)
             guard !Task.isCancelled else { return nil }
-            switch marker?.file {
+            switch marker {
             case .there?, .unreadable?: return true
             case .missing?: answer = false
             case .unreachable?, nil: break
@@ -97,6 +97,11 @@ package struct MarkerSurvey: Sendable {
 }
 
 extension Topology {
+    /// Asks a server for the marker in its replica of a volume; returns `nil` if it is not connected.
+    func marker(in volume: VolumeName, on server: ServerKey) async -> FoundFile? {
+        await servers[server]?.peer.stat(BucketName.markerKey, in: volume).file
+    }
+
     /// The collections of connected volumes that have a bucket's name, but no names volume.
     package var namelessBuckets: Set<BucketName> {
         Set(layouts.compactMap { CollectionKind($0.key.collection).bucketOfData })

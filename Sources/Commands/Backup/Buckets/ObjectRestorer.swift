@@ -35,9 +35,6 @@ final class ObjectRestorer: Sendable {
         func read(_ id: FileID) -> ByteBuffer? { try? data.chunk(id) }
     }
 
-    /// The number of objects that are looked up at a time.
-    private static let window = 64
-
     private let bucket: BucketName
     private let run: RestoreRun
     private let chunks: Chunks
@@ -121,31 +118,10 @@ final class ObjectRestorer: Sendable {
     /// An object that was overwritten after the backup is lost although the backup has a version of it.
     private func returnToSavedVersions() async throws {
         let lost = findings.withLock { $0.lostKeys }
-        guard !lost.isEmpty, let backup = try? run.savedNames(of: bucket, { _, _ in }) else {
-            return
-        }
-        let names = SavedNames(try run.reader.open(backup).image)
         let replaces = options.replacesLost || options.replacesDamaged || options.overwrites
-        let found = Mutex(0)
-        let keys = try names.objects { lost.contains(RecordKey.object($0.name)) }.keys
-        for batch in keys.batches(of: Self.window) {
-            let records = try batch.map(names.record)
-            try await run.buckets.perform(in: bucket) { [self] bucket in
-                let repair = BucketRepair(
-                    bucket, isDryRun: options.isDryRun || !replaces, saved: savedChunks
-                ) { [self] name, outcome in
-                    guard outcome == .restored else { return }
-                    found.withLock { $0 += 1 }
-                    guard replaces else { return }
-                    console.notice(
-                        "bucket \(self.bucket): \(ObjectSelection.quoted(name)) "
-                            + "\(options.isDryRun ? "would return" : "has returned") to its saved version"
-                    )
-                }
-                try await repair.restore(withLostVersions(records, in: bucket))
-            }
-        }
-        let count = found.withLock { $0 }
+        let versions = SavedVersions(
+            bucket: bucket, run: run, chunks: savedChunks, replaces: replaces)
+        let count = try await versions.restore(lost)
         guard count > 0 else { return }
         guard replaces else {
             return fail(
@@ -161,20 +137,6 @@ final class ObjectRestorer: Sendable {
         try await run.buckets.perform(in: bucket) {
             await SweepRecord.noteCheck(of: $0, hasLosses: false)
         }
-    }
-
-    /// Pairs saved records with the present ones that still lack data, since clients may have replaced some.
-    private func withLostVersions(_ records: [NameRecord], in bucket: BucketHandle) async throws
-        -> [(record: NameRecord, current: NameRecord?)]
-    {
-        let present = try await Self.look(for: records, in: bucket)
-        let lost = Mutex(Set<[UInt8]?>())
-        let check = BucketRepair(bucket, isDryRun: true, saved: savedChunks) { name, outcome in
-            if outcome == .lost { lost.withLock { _ = $0.insert(name) } }
-        }
-        try await check.check(Array(present.values))
-        let names = lost.withLock { $0 }
-        return records.filter { names.contains($0.name) }.map { ($0, present[$0.name]) }
     }
 
     /// Compares all saved objects, as a restore of volumes does with files.
@@ -243,10 +205,10 @@ final class ObjectRestorer: Sendable {
             "bucket \(bucket)", total: UInt64(keys.count), unit: .items("objects"))
         defer { meter.finish() }
         var left = (absent: 0, changed: 0)
-        for batch in keys.batches(of: Self.window) {
+        for batch in keys.batches(of: BucketHandle.lookupWindow) {
             let records = try batch.map(names.record)
             let present = try await run.buckets.perform(in: bucket) {
-                try await Self.look(for: records, in: $0)
+                try await $0.presentRecords(like: records)
             }
             var wanted: [(record: NameRecord, current: NameRecord?)] = []
             var same: [NameRecord] = []
@@ -300,19 +262,6 @@ final class ObjectRestorer: Sendable {
             }
             note("created")
             return true
-        }
-    }
-
-    private static func look(for records: [NameRecord], in bucket: BucketHandle) async throws
-        -> [[UInt8]: NameRecord]
-    {
-        try await withThrowingTaskGroup(of: NameRecord?.self) { group in
-            for record in records {
-                group.addTask { try await BucketObject(record.name, in: bucket).find() }
-            }
-            var found: [[UInt8]: NameRecord] = [:]
-            for try await case let record? in group { found[record.name] = record }
-            return found
         }
     }
 }

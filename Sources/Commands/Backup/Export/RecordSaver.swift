@@ -13,6 +13,7 @@ package final class RecordSaver {
     private static let rememberedLimit = 1 << 20
 
     private let target: DirectoryTarget
+    private var writer: ExportWriter
     /// The pieces of a large record that have arrived so far.
     private var spool: (any DiskFile)?
 
@@ -24,6 +25,7 @@ package final class RecordSaver {
 
     package init(directory: String) throws(ClientFailure) {
         target = try DirectoryTarget(directory)
+        writer = ExportWriter(target)
     }
 
     /// Takes a record, or the piece at `offset` of a larger one, for the subdirectory `folder`.
@@ -63,7 +65,9 @@ package final class RecordSaver {
         try unsafe file.write(piece.span.bytes, at: offset)
         guard offset + UInt64(piece.count) == size else { return }
         try file.truncate(to: size)
-        try once([id.key, tag], in: id.volume) { try add(.file(file), at: path, id: id) }
+        try once([id.key, tag], in: id.volume) {
+            try writer.save(.file(file), as: path, id: id, modified: nil)
+        }
     }
 
     /// Runs `save`, unless it has succeeded for this version of a file.
@@ -91,21 +95,7 @@ package final class RecordSaver {
         let wanted =
             Array("\(folder)/\(id)".utf8)
             + (name.map { [UInt8(ascii: "_")] + ExportPath.portable(Array($0)) } ?? [])
-        try add(content, at: wanted, suffix: suffix, id: id, modified: needle.lastModified)
-    }
-
-    private func add(
-        _ content: ExportContent, at wanted: [UInt8], suffix: String = "", id: FileID,
-        modified: UInt64? = nil
-    ) throws {
-        for path in ExportPath.candidates(for: wanted, suffix: suffix, id: id) {
-            if try [.saved, .present].contains(
-                target.add(content, at: path, modified: modified))
-            {
-                return
-            }
-        }
-        throw ClientFailure("all names for \(id) are taken, or refused by the file system")
+        try writer.save(content, as: wanted, suffix: suffix, id: id, modified: needle.lastModified)
     }
 
     /// Makes the saved files durable.
