@@ -10,145 +10,122 @@ import argparse
 import contextlib
 import json
 import resource
-import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
 import harness
+from cells import check
+from local_cluster import Cluster, Node
 
 ADDED = 15
 TIMEOUT_SECONDS = 900
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def get(port: int, path: str, method: str = "GET") -> bytes:
-    with OPENER.open(urllib.request.Request(f"http://127.0.0.1:{port}{path}", method=method), timeout=120) as response:
-        return bytes(response.read())
+class Lab(Cluster):
+    """A cluster whose volume servers find many volumes at their first start."""
 
+    def set_up(self, count: int, replicas: int) -> None:
+        self.count, self.replicas = count, replicas
+        self.metrics_ports: dict[Node, int] = {}
+        self.masters = [self.node("master", self.free_port(), f"-defaultReplication=00{replicas - 1}").start()]
 
-class Process:
-    """A master or a volume server, with its directory and its log."""
+    def filled_server(self) -> Node:
+        """Returns a volume server that has not been started."""
+        metrics = self.free_port()
+        server = self.node("volume", self.free_port(), f"-mserver={self.masters[0].address}", f"-max={self.count + 100}",
+                           f"-metricsPort={metrics}")
+        self.metrics_ports[server] = metrics
+        for volume in range(1, self.count + 1):
+            (server.directory / f"{volume}.dat").write_bytes(bytes([3, self.replicas - 1, 0, 0, 0, 0, 0, 0]))
+        return server
 
-    def __init__(self, weed: str, directory: Path, *arguments: str) -> None:
-        directory.mkdir()
-        self.directory, self.log = directory, directory.with_suffix(".log")
-        self.port, self.metrics_port = harness.free_ports()
-        self.command = [weed, *arguments, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", f"-port={self.port}",
-                        f"-metricsPort={self.metrics_port}"]
+    def get(self, port: int, path: str, method: str = "GET") -> bytes:
+        answer = self.request(port, path, method)
+        check(answer.status == 200, f"{method} {path}: {answer.status} {answer.body[:200]}")
+        return bytes(answer.body)
 
-    @contextlib.contextmanager
-    def running(self, descriptors: int | None = None) -> Iterator[None]:
-        limit = ["prlimit", f"--nofile={descriptors}"] if descriptors else []
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen(limit + self.command, stdout=log, stderr=log, cwd=self.directory)
-        try:
-            yield
-        finally:
-            self.process.kill()
-            self.process.wait()
-
-    def wait(self, condition: Callable[[], object], what: str) -> None:
-        began = time.monotonic()
-        while (waited := time.monotonic() - began) < TIMEOUT_SECONDS and self.process.poll() is None:
-            with contextlib.suppress(OSError):
-                if condition():
-                    return
-            time.sleep(0.05 + waited / 20)
-        harness.fail(f"gave up waiting for {what}:\n{self.log.read_text()[-2000:]}")
-
-    def wait_until_open(self) -> int:
+    def await_open(self, server: Node) -> int:
         """Returns the number of volumes that the server has opened."""
-        self.wait(lambda: b"OpeningVolumes" not in get(self.port, "/status"), "the volumes to open")
-        return len(json.loads(get(self.port, "/status"))["Volumes"])
+        self.wait("the volumes to open", lambda: b"OpeningVolumes" not in self.get(server.port, "/status"))
+        return len(json.loads(self.get(server.port, "/status"))["Volumes"])
 
-    def wait_until_serving(self, count: int, replicas: int) -> None:
-        if (opened := self.wait_until_open()) != count:
-            harness.fail(f"{opened} of {count} volumes are open:\n{self.log.read_text()[-600:]}")
-        line = f'weed_replicas{{phase="{"active" if replicas > 1 else "single"}"}} {count}\n'
-        self.wait(lambda: line.encode() in get(self.metrics_port, "/metrics"), "the replicas to accept writes")
+    def await_serving(self, server: Node) -> None:
+        check((opened := self.await_open(server)) == self.count, f"{opened} of {self.count} volumes are open:\n{server.log()}")
+        line = f'weed_replicas{{phase="{"active" if self.replicas > 1 else "single"}"}} {self.count}\n'
+        self.wait("the replicas to accept writes", lambda: line.encode() in self.get(self.metrics_ports[server], "/metrics"))
 
-    def milliseconds(self) -> float:
-        """Returns the processor time, from the clock that Linux derives from the process id."""
-        return time.clock_gettime((~self.process.pid << 3) | 2) * 1000
-
-    def resources(self) -> str:
-        proc = Path(f"/proc/{self.process.pid}")
-        status = dict(line.split(":", 1) for line in (proc / "status").read_text().splitlines())
-        anonymous, space = (int(status[name].split()[0]) // 1024 for name in ("RssAnon", "VmSize"))
-        return (f"{anonymous} MiB anonymous, {space} MiB of address space, {len(list((proc / 'fd').iterdir()))} descriptors, "
-                f"{len((proc / 'maps').read_text().splitlines())} mappings")
+    def add_volume(self) -> None:
+        self.wait("a new volume", lambda: self.ask("/vol/grow?count=1"))
 
 
 @contextlib.contextmanager
-def cluster(weed: str, count: int, replicas: int) -> Iterator[tuple[Process, list[Process]]]:
-    """Yields a running master, and volume servers with `count` volumes that are not started yet."""
-    with tempfile.TemporaryDirectory(prefix="weed-many-") as scratch:
-        master = Process(weed, Path(scratch, "master"), "master", "-mdir=.", f"-defaultReplication=00{replicas - 1}")
-        flags = ["volume", "-dir=.", f"-mserver=127.0.0.1:{master.port}", f"-max={count + 100}"]
-        servers = [Process(weed, Path(scratch, f"volume{number}"), *flags) for number in range(replicas)]
-        for server in servers:
-            for volume in range(1, count + 1):
-                (server.directory / f"{volume}.dat").write_bytes(bytes([3, replicas - 1, 0, 0, 0, 0, 0, 0]))
-        with master.running():
-            yield master, servers
+def cluster(weed: str, count: int, replicas: int) -> Iterator[Lab]:
+    with tempfile.TemporaryDirectory(prefix="weed-many-") as scratch, contextlib.closing(Lab(weed, Path(scratch), TIMEOUT_SECONDS)) as lab:
+        lab.set_up(count, replicas)
+        yield lab
 
 
-def grow(master: Process) -> None:
-    master.wait(lambda: get(master.port, "/vol/grow?count=1"), "a new volume")
+def milliseconds(server: Node) -> float:
+    """Returns the processor time, from the clock that Linux derives from the process id."""
+    return time.clock_gettime((~server.pid << 3) | 2) * 1000
+
+
+def resources(server: Node) -> str:
+    proc = Path(f"/proc/{server.pid}")
+    status = dict(line.split(":", 1) for line in (proc / "status").read_text().splitlines())
+    anonymous, space = (int(status[name].split()[0]) // 1024 for name in ("RssAnon", "VmSize"))
+    return (f"{anonymous} MiB anonymous, {space} MiB of address space, {len(list((proc / 'fd').iterdir()))} descriptors, "
+            f"{len((proc / 'maps').read_text().splitlines())} mappings")
 
 
 def measure(weed: str, count: int, replicas: int, seconds: float) -> tuple[float, float]:
     """Returns the percentage of a core at rest, and the milliseconds for one more volume."""
-    with cluster(weed, count, replicas) as (master, servers), contextlib.ExitStack() as stack:
-        server = servers[0]
-        for other in servers[1:]:
-            stack.enter_context(other.running())
-        with server.running():
-            server.wait_until_serving(count, replicas)
-        began = time.monotonic()
-        stack.enter_context(server.running())
-        server.wait_until_open()
-        start = time.monotonic() - began
-        server.wait_until_serving(count, replicas)
+    with cluster(weed, count, replicas) as lab:
+        lab.servers = [lab.filled_server().start() for _ in range(replicas)]
+        server = lab.servers[0]
+        lab.await_serving(server)
+        server.kill()
+        lab.await_open(server.start())
+        start = time.monotonic() - server.started
+        lab.await_serving(server)
         # Each periodic task visits a newly opened volume once, and the slowest runs every 30 seconds.
         time.sleep(35)
-        before = server.milliseconds()
+        before = milliseconds(server)
         time.sleep(seconds)
-        rest = (server.milliseconds() - before) / seconds / 10
-        before = server.milliseconds()
+        rest = (milliseconds(server) - before) / seconds / 10
+        before = milliseconds(server)
         for _ in range(ADDED):
-            grow(master)
+            lab.add_volume()
             time.sleep(0.3)
-        one_more = (server.milliseconds() - before) / ADDED
+        one_more = (milliseconds(server) - before) / ADDED
         harness.say(f"{count} volumes: {rest:.2f} % of a core at rest, {one_more:.1f} ms for one more, "
-                    f"{start:.1f} s to start after a kill, {server.resources()}")
-        status = json.loads(get(server.port, "/status?pretty=y"))
+                    f"{start:.1f} s to start after a kill, {resources(server)}")
+        status = json.loads(lab.get(server.port, "/status?pretty=y"))
         ids = sorted(int(path.stem) for path in server.directory.glob("*.dat"))
         assert all([volume["Id"] for volume in part["Volumes"]] == ids for part in (status, status["Scrub"]))
-        assert get(server.port, "/status", "HEAD") == b""
+        assert lab.get(server.port, "/status", "HEAD") == b""
         return rest, one_more
 
 
 def check_limit(weed: str) -> None:
     """Checks that 256 descriptors allow 96 volumes, and that a server with too many still responds."""
-    with cluster(weed, 95, 1) as (master, [server]):
-        with server.running(descriptors=256):
-            server.wait_until_serving(95, 1)
-            grow(master)
-            with contextlib.suppress(OSError):
-                get(master.port, "/vol/grow?count=1")
-            assert server.wait_until_open() == 96
-            server.wait(lambda: "96 volumes, and its 256 file descriptors allow no more" in server.log.read_text(), "a warning")
-        with server.running(descriptors=160):
-            assert 48 <= server.wait_until_open() < 96
-            assert b"160 file descriptors allow no more" in get(server.port, "/ui/index.html")
+    with cluster(weed, 95, 1) as lab:
+        words = (server := lab.filled_server()).words
+        lab.servers = [server.start(["prlimit", "--nofile=256", *words])]
+        lab.await_serving(server)
+        lab.add_volume()
+        lab.request(lab.masters[0].port, "/vol/grow?count=1")
+        assert lab.await_open(server) == 96
+        lab.wait("a warning", lambda: "96 volumes, and its 256 file descriptors allow no more" in server.log(10**9))
+        server.kill()
+        assert 48 <= lab.await_open(server.start(["prlimit", "--nofile=160", *words])) < 96
+        assert b"160 file descriptors allow no more" in lab.get(server.port, "/ui/index.html")
     harness.say("volumes beyond the descriptor limit are refused")
 
 
