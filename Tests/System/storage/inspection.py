@@ -3,18 +3,14 @@
 
 The binary is $WEED_BINARY. Tests that change users or PID namespaces need root and are skipped without.
 """
-import contextlib
-import http.client
 import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
@@ -22,6 +18,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 import skips
+from cells import check
+from local_cluster import Cluster, Node
 
 WEED = os.environ.get("WEED_BINARY", str(ROOT / ".build/debug/weed"))
 NOBODY = 65534
@@ -42,24 +40,9 @@ sys.stdin.read()
 """
 
 
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [listener.getsockname()[1] for listener in listeners]
-
-
-def request(port, method, path, body=None):
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-        connection.request(method, path, body, {"Content-Type": "application/octet-stream"})
-        response = connection.getresponse()
-        data = response.read()
-    if response.status >= 300:
-        raise OSError(f"{method} {path}: {response.status} {data!r}")
-    return data
-
-
 def as_user(user):
-    return {} if user is None else {"user": user, "group": user, "extra_groups": []}
+    """Returns the words that run a command as this user."""
+    return [] if user is None else ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
 
 
 class Inspection(unittest.TestCase):
@@ -69,44 +52,40 @@ class Inspection(unittest.TestCase):
         self.data, self.index = self.root / "data", self.root / "index"
         self.log = self.data / "raft/data.mdb"
         self.flags = [f"-dir={self.data}", f"-dir.idx={self.index}"]
-        self.binary = WEED
+        self.cluster = Cluster(WEED, self.root, timeout=60)
+        self.addCleanup(self.cluster.close)
+        self.master, self.volume = self.cluster.free_port(), self.cluster.free_port()
+        self.server = Node([], self.data, self.master)
+        self.cluster.nodes = self.cluster.servers = [self.server]
 
     def start(self, user=None, prefix=()):
-        if not hasattr(self, "ports"):
-            self.ports = free_ports(4)
-        names = ["master.port", "volume.port", "master.port.grpc", "volume.port.grpc"]
-        with open(self.root / "log", "ab") as log:
-            self.server = subprocess.Popen(
-                [*prefix, self.binary, "server", "-ip=127.0.0.1", f"-dir={self.data}", "-volume.max=40",
-                 f"-volume.dir.idx={self.index}", *(f"-{n}={p}" for n, p in zip(names, self.ports, strict=True))],
-                stdout=log, stderr=log, cwd=self.root, start_new_session=True, **as_user(user))
-        self.addCleanup(self.server.wait)
-        self.addCleanup(self.server.kill)
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                return self.upload()
-            except OSError:
-                if self.server.poll() is not None or time.monotonic() > deadline:
-                    self.fail((self.root / "log").read_text())
-                time.sleep(0.05)
+        """Returns the id of a first upload. The server has a process group, because `unshare` passes no signal on."""
+        self.server.start(["setsid", "env", "-C", self.root, *prefix, *as_user(user), self.cluster.weed, "server", "-ip=127.0.0.1",
+                           f"-dir={self.data}", "-volume.max=40", f"-volume.dir.idx={self.index}",
+                           f"-master.port={self.master}", f"-volume.port={self.volume}"])
+        return self.cluster.wait("an upload", self.upload)
 
     def stop(self):
         os.killpg(self.server.pid, signal.SIGTERM)
-        self.assertEqual(self.server.wait(60), 0)
-        self.assertNotIn("shutdown cleanup failed", (self.root / "log").read_text())
+        self.assertEqual(self.server.process.process.wait(60), 0)
+        self.assertNotIn("shutdown cleanup failed", self.server.log(10**9))
+
+    def request(self, port, method, path, body=None):
+        answer = self.cluster.request(port, path, method, body, **{"Content-Type": "application/octet-stream"})
+        check(answer.status < 300, f"{method} {path}: {answer.status} {answer.body!r}")
+        return answer.body
 
     def assign(self, count=1):
-        return json.loads(request(self.ports[0], "GET", f"/dir/assign?collection=pics&count={count}"))["fid"]
+        return json.loads(self.request(self.master, "GET", f"/dir/assign?collection=pics&count={count}"))["fid"]
 
     def upload(self, fid=None, body=b"hello"):
         fid = fid or self.assign()
-        request(self.ports[1], "POST", f"/{fid}", body)
+        self.request(self.volume, "POST", f"/{fid}", body)
         return fid
 
     def weed(self, *arguments, code=0, user=None):
-        done = subprocess.run([self.binary, *arguments], capture_output=True, text=True, timeout=120,
-                              cwd=self.root, umask=0o077, check=False, **as_user(user))
+        done = subprocess.run([*as_user(user), self.cluster.weed, *arguments], capture_output=True, text=True, timeout=120,
+                              cwd=self.root, umask=0o077, check=False)
         self.assertEqual(done.returncode, code, done.stderr)
         return done.stdout
 
@@ -126,12 +105,12 @@ class Inspection(unittest.TestCase):
     def commit(self, times):
         """Each new volume is at least one commit to the Raft log."""
         for _ in range(times):
-            request(self.ports[0], "GET", "/vol/grow?count=1&collection=scratch")
-            request(self.ports[0], "GET", "/col/delete?collection=scratch")
+            self.request(self.master, "GET", "/vol/grow?count=1&collection=scratch")
+            self.request(self.master, "GET", "/col/delete?collection=scratch")
 
     def hand_over(self):
         """Makes the directories those of a service user, who can run the binary."""
-        self.binary = shutil.copy(WEED, self.root)
+        self.cluster.weed = shutil.copy(WEED, self.root)
         for directory in self.data, self.index:
             directory.mkdir()
             os.chown(directory, NOBODY, NOBODY)
@@ -142,7 +121,7 @@ class Inspection(unittest.TestCase):
         first = self.assign(5)
         for number in range(5):
             self.upload(f"{first}_{number}")
-        request(self.ports[1], "DELETE", f"/{fid}")
+        self.request(self.volume, "DELETE", f"/{fid}")
         rows = self.listing()
         self.assertEqual(sorted(row["state"] for row in rows), ["deleted"] + ["live"] * 5)
         self.assertEqual([row["fid"] for row in self.listing("-state=deleted")], [fid])
@@ -196,8 +175,8 @@ class Inspection(unittest.TestCase):
         def load():
             while not done.is_set():
                 for size in [100] * 20 + [300_000]:
-                    request(self.ports[1], "DELETE", "/" + self.upload(body=os.urandom(size)))
-                request(self.ports[0], "GET", "/vol/vacuum?garbageThreshold=0.001")
+                    self.request(self.volume, "DELETE", "/" + self.upload(body=os.urandom(size)))
+                self.request(self.master, "GET", "/vol/vacuum?garbageThreshold=0.001")
 
         thread = threading.Thread(target=load)
         thread.start()
@@ -234,7 +213,7 @@ class Inspection(unittest.TestCase):
         self.assertEqual([(row["fid"], row["indexed"]) for row in self.listing()], [(fid, True)])
         self.script(self.log, "write")
         self.start()
-        self.assertEqual(request(self.ports[1], "GET", f"/{fid}"), b"hello")
+        self.assertEqual(self.request(self.volume, "GET", f"/{fid}"), b"hello")
 
     def test_a_full_reader_table_stops_nothing(self):
         fid = self.start()
@@ -288,7 +267,7 @@ class Inspection(unittest.TestCase):
         self.assertEqual({path.stat().st_mode & 0o777 for path in self.data.glob("*.dat")}, {0o640})
         self.start(NOBODY)
         self.assertEqual(list(self.index.glob("pics*.idx")), [])
-        request(self.ports[1], "DELETE", f"/{fid}")
+        self.request(self.volume, "DELETE", f"/{fid}")
         self.stop()
 
 
