@@ -8,6 +8,7 @@ import shutil
 import ssl
 import subprocess
 import time
+import urllib.parse
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
@@ -22,21 +23,31 @@ TIMEOUT = 600
 
 
 class TLSClient(Client):
-    def __init__(self, port: int, timeout: float, context: ssl.SSLContext) -> None:
-        super().__init__(port, timeout)
+    def __init__(self, port: int, timeout: float, context: ssl.SSLContext, host: str = LOOPBACK) -> None:
+        super().__init__(port, timeout, host)
         self.context = context
 
     def connect(self) -> None:
         super().connect()
-        self.socket: Any = self.context.wrap_socket(self.socket, server_hostname=LOOPBACK)
+        self.socket: Any = self.context.wrap_socket(self.socket, server_hostname=self.host)
+
+
+def fetch(method: str, url: str, body: bytes | None = None, headers: dict[str, str] | None = None,
+          tls: ssl.SSLContext | None = None, timeout: float = 90) -> Answer:
+    """Sends one request on a connection of its own. An https URL needs `tls`."""
+    parts = urllib.parse.urlsplit(url)
+    assert parts.hostname and parts.port and (parts.scheme == "https") == bool(tls), url
+    client = TLSClient(parts.port, timeout, tls, parts.hostname) if tls else Client(parts.port, timeout, parts.hostname)
+    with contextlib.closing(client):
+        return client.request(method, url.partition(parts.netloc)[2], body, headers)
 
 
 class Node(Server):
     """A master or volume server with a directory of its own."""
 
-    def __init__(self, words: list[str], directory: Path, port: int) -> None:
-        super().__init__(directory.name, words, f"{directory}.log", port)
-        self.directory, self.address, self.peak = directory, f"{LOOPBACK}:{port}", 0
+    def __init__(self, words: list[str], directory: Path, port: int, host: str = LOOPBACK) -> None:
+        super().__init__(directory.name, words, f"{directory}.log", port, host)
+        self.directory, self.address, self.peak = directory, f"{host}:{port}", 0
 
     def kill(self) -> None:
         if self.is_running():
@@ -159,6 +170,11 @@ class Cluster:
 
     def offline(self, *words: object, code: int | None = 0, says: str = "") -> str:
         return self.finish(self.spawn(*words), code, says)
+
+    def outcome(self, *words: object, cwd: Path | None = None) -> "subprocess.CompletedProcess[str]":
+        """Runs a command, and returns its exit code and its two streams apart, for the caller to judge."""
+        return subprocess.run([*self.program("client"), *map(str, words)], cwd=cwd or self.base, text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=self.timeout, check=False)
 
     def run(self, command: str, *words: object, code: int | None = 0, says: str = "") -> str:
         return self.offline(*command.split(), self.master_flag, *words, code=code, says=says)

@@ -8,7 +8,6 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 from contextlib import closing
@@ -18,9 +17,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
-from access import KEYS, NEAR, main
+from access import KEYS, NEAR, client_context, main
 from browser import Browser
-from security_reloads import client, run, start_secured
+from security_reloads import client, start_secured
 from skips import skip
 
 MASTERS = [f"{NEAR}:{port}" for port in (9333, 9334, 9335)]
@@ -59,7 +58,7 @@ class Tab(Browser):
 
 
 def status(lab, *flags):
-    return run(lab, "cluster", "status", MASTER_FLAG, *flags).stdout
+    return lab.outcome("cluster", "status", MASTER_FLAG, *flags).stdout
 
 
 def report(lab):
@@ -67,12 +66,7 @@ def report(lab):
 
 
 def start(lab, command, address, *flags, **options):
-    lab.start(address, command, "-port=" + address.split(":")[1], *flags, **options)
-
-
-def kill(lab, address):
-    lab.processes[address].kill()
-    lab.processes[address].wait()
+    lab.launch(address, command, "-port=" + address.split(":")[1], *flags, **options)
 
 
 def start_cluster(lab, *flags, security=""):
@@ -92,7 +86,7 @@ def start_cluster(lab, *flags, security=""):
 def outages(lab):
     """A follower's pages follow the loss and replacement of a volume server, and then the loss of each master."""
     with closing(Tab()) as tab:
-        lab.environment["TZ"] = "NST3:30"
+        os.environ["TZ"] = "NST3:30"
         leader, (follower, other), fid = start_cluster(lab)
         volume, version = fid.split(",")[0], report(lab)["version"]
         tab.open(f"http://{follower}/")
@@ -102,7 +96,7 @@ def outages(lab):
         assert tab.evaluate("document.querySelector('header time').innerText").endswith(" UTC-03:30")
         assert {"Free, raw", "Usable with 001"} <= tab.facts().keys()
         tab.inspect("healthy")
-        refusal = run(lab, "upload", MASTER_FLAG, "-replication=100", __file__)
+        refusal = lab.outcome("upload", MASTER_FLAG, "-replication=100", __file__)
         assert refusal.returncode == 1 and "needs 2 data centers" in refusal.stderr and "waiting" not in refusal.stderr, refusal
 
         tab.follow(f"#volumes a[href$='id={volume}']")
@@ -112,7 +106,7 @@ def outages(lab):
         assert tab.look_up(f" {fid} ") == "2 of 2 copies of this file are intact"
         tab.follow("nav a")
 
-        kill(lab, SERVERS[1])
+        lab.named[SERVERS[1]].kill()
         lab.wait("the page to refresh", lambda: tab.facts()["Servers up"] == "1 of 2")
         assert tab.column("servers", "State") == {SERVERS[0]: "up", SERVERS[1]: "down"}
         assert tab.facts()["Usable with 001"] == "0 bytes" and tab.column("volumes", "Copies up")[volume] == "1 of 2"
@@ -130,22 +124,22 @@ def outages(lab):
         start(lab, "volume", SERVERS[1], MASTER_FLAG)
         lab.wait("the replacement", lambda: report(lab).get("serversDown") == 0)
         assert "DISCONNECTED" not in status(lab)
-        lab.wait("the repair", lambda: run(lab, "volume", "repair", "-all", MASTER_FLAG).returncode == 0)
+        lab.wait("the repair", lambda: lab.outcome("volume", "repair", "-all", MASTER_FLAG).returncode == 0)
         lab.wait("the old disk to leave the report", lambda: report(lab).get("absentServers") == [])
 
-        kill(lab, other)
+        lab.named[other].kill()
         lab.wait("the dead master's row", lambda: f"{other} voter not responding" in " ".join(status(lab).split()))
-        lab.processes[leader].send_signal(signal.SIGSTOP)
+        lab.named[leader].pause()
         tab.open(f"http://{follower}/ui/index.html")
         states = {leader: "not responding", other: "not responding", follower: "up, no leader"}
         lab.wait("the loss of the quorum", lambda: tab.column("masters", "State") == states)
-        kill(lab, leader)
+        lab.named[leader].kill()
         assert "1 of 3 up, 2 down" in status(lab)
         lab.wait("the reason", lambda: tab.evaluate("document.querySelector('.troubles').innerText.includes('no quorum')"))
         tab.inspect("no-quorum")
         for path in (f"volume?id={volume}", f"file?fid={fid}"):
             assert lab.http("GET", f"http://{follower}/ui/{path}").status == 503
-        kill(lab, follower)
+        lab.named[follower].kill()
         lab.wait("the banner", lambda: not tab.evaluate("document.getElementById('lost').hidden"))
 
 
@@ -154,7 +148,7 @@ def collections(lab):
     with closing(Tab()) as tab:
         _, (follower, _), _ = start_cluster(lab)
         rule = ["-quota=200B", "-moveAfter=1s", "-moveTo=<b>tape", "-force", "<img*"]
-        assert run(lab, "collection", "set", MASTER_FLAG, *rule).returncode == 0
+        assert lab.outcome("collection", "set", MASTER_FLAG, *rule).returncode == 0
         tab.open(f"http://{follower}/")
         lab.wait("the due volume", lambda: tab.column("collections", "Due").get(COLLECTION, "").startswith("1 volume, "))
         assert tab.column("collections", "Files") == {COLLECTION: "1"}
@@ -181,21 +175,21 @@ def access_rules(lab):
             assert lab.http("GET", urllib.parse.urljoin(f"http://{master}/", link), far=True).body == CONTENT, link
             # A PUT stores the file id as the name.
             page = page.replace(link, "").replace(f"<dt>Name</dt><dd>{fid}", "")
-        assert cookie not in page and "eyJh" not in page and not answer.token, (master, path, re.findall(f".{{0,60}}(?:{cookie}|eyJh)", page))
+        assert cookie not in page and "eyJh" not in page and "authorization" not in answer.headers, (master, path, re.findall(f".{{0,60}}(?:{cookie}|eyJh)", page))
 
     for master in MASTERS:
         check(master, f"file?fid={fid}", True, 401, "-whiteList")
         check(master, f"file?fid={fid}", False, 200, "2 of 2 copies")
         check(master, f"file?fid={wrong}", False, 200, "No file has this id")
-    lab.processes[SERVERS[0]].send_signal(signal.SIGSTOP)
+    lab.named[SERVERS[0]].pause()
     check(MASTERS[0], f"file?fid={fid}", False, 200, "1 of 2 copies")
-    lab.processes[SERVERS[0]].send_signal(signal.SIGCONT)
+    lab.named[SERVERS[0]].resume()
     for server in SERVERS:
         with next(lab.place(server).glob(f"*_{volume}.dat")).open("r+b") as data:
             data.seek(data.read().index(CONTENT))
             data.write(b"damage")
     check(MASTERS[0], f"file?fid={wrong}", False, 200, "cannot be read")
-    run(lab, "volume", "verify", "-all", MASTER_FLAG)
+    lab.outcome("volume", "verify", "-all", MASTER_FLAG)
     lab.wait("the damage report", lambda: fid in status(lab))
     for master in MASTERS:
         check(master, f"volume?id={volume}", True, 200, fid[:-8] + "xxxxxxxx")
@@ -206,13 +200,13 @@ def tls(lab):
     start_secured(lab)
     lab.wait("the version", lambda: "version" in json.loads(client(lab, "cluster", "status", "-o", "json").stdout)["servers"][0])
     fid = json.loads(client(lab, "upload", "source").stdout)[0]["fid"]
-    files = lab.place("tool") / "certs/client"
-    identity = ["--cacert", files / "ca.crt", "--cert", files / "tls.crt", "--key", files / "tls.key"]
-    assert b"The only copy of this file is intact" in lab.http("GET", f"https://{MASTERS[0]}/ui/file?fid={fid}", more=identity).body
+    files = lab.base / "certs/client"
+    identity = client_context(files, files)
+    assert b"The only copy of this file is intact" in lab.http("GET", f"https://{MASTERS[0]}/ui/file?fid={fid}", tls=identity).body
 
     (command,) = re.findall(r"openssl pkcs12 .*", (ROOT / "docs/operations/monitoring.md").read_text())
-    subprocess.run([*command.split(), "-passout", "pass:"], cwd=lab.place("tool"), check=True)
-    with closing(Tab(files / "ca.crt", lab.place("tool") / "weed.p12")) as tab:
+    subprocess.run([*command.split(), "-passout", "pass:"], cwd=lab.base, check=True)
+    with closing(Tab(files / "ca.crt", lab.base / "weed.p12")) as tab:
         tab.open(f"https://{MASTERS[0]}/")
         assert tab.headline().startswith("Healthy"), tab.headline()
         tab.follow("#servers tbody a")
@@ -229,13 +223,13 @@ def seaweedfs(lab):
     fid, url, _ = lab.wait("a file id", lab.assign)
     lab.wait("the version", lambda: report(lab)["servers"][0].get("version", "").startswith("SeaweedFS "))
     for method, data, text in (("PUT", CONTENT, b"is intact"), ("DELETE", None, b"No file has this id")):
-        answer = lab.http(method, url, data, more=["-H", "Content-Type: application/octet-stream"])
+        answer = lab.http(method, url, data)
         assert answer.status in (201, 202), (method, answer.status, answer.body)
         assert text in lab.http("GET", f"http://{MASTERS[0]}/ui/file?fid={fid}").body, method
 
 
 if __name__ == "__main__":
     if shutil.which("chromium"):
-        main(outages, collections, access_rules, tls, seaweedfs)
+        main(outages, collections, access_rules, tls, seaweedfs, needs_seaweedfs=True)
     else:
         skip("pages", "chromium is not installed")

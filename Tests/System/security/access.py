@@ -6,6 +6,7 @@ The scenarios with SeaweedFS use GO_WEED, or what tools/dev/go-original installs
 """
 
 import base64
+import contextlib
 import ctypes
 import hmac
 import json
@@ -13,20 +14,23 @@ import os
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 import http2
 import private_network
+from cells import check
 from cluster import find_original
+from local_cluster import Cluster, Node, fetch
 from skips import skip
 
 WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
@@ -44,60 +48,83 @@ def sign(fid, key):
     return f"{text}.{encode(hmac.digest(key.encode(), text.encode(), 'sha256'))}"
 
 
-class Answer:
-    def __init__(self, output):
-        head, _, self.body = output.partition(b"\r\n\r\n")
-        lines = head.decode().split("\r\n")
-        self.status = int(lines[0].split()[1]) if head else 0
-        self.headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines[1:])}
-        self.token = self.headers.get("authorization", "")[7:]
-
-    def json(self):
-        return json.loads(self.body) if self.status == 200 else {}
+def client_context(identity, *authorities):
+    """Presents the certificate in the directory `identity`, if any, and trusts the CAs in the other directories."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    for directory in authorities:
+        context.load_verify_locations(directory / "ca.crt")
+    if identity:
+        context.load_cert_chain(identity / "tls.crt", identity / "tls.key")
+    return context
 
 
-class Lab:
-    def __init__(self, directory, outsider):
-        self.directory, self.outsider, self.processes = Path(directory), outsider, {}
-        self.there = ["nsenter", "-t", str(outsider), "-n"]
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("WEED")} | {"HOME": directory}
+def enter_network(process):
+    with open(f"/proc/{process}/ns/net") as namespace:
+        assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
+
+
+class Lab(Cluster):
+    """Named servers on fixed ports of two hosts. Each runs in its own directory, and reads its security.toml there."""
+
+    def __init__(self, base, outsider):
+        super().__init__(WEED, base, timeout=90)
+        self.outsider, self.named = outsider, {}
+
+    def on_host(self, far, action):
+        """Calls `action`, whose sockets and processes belong to the outsider if `far` is set."""
+        if not far:
+            return action()
+        # A network namespace is a property of a thread.
+        with ThreadPoolExecutor(1, initializer=enter_network, initargs=[self.outsider]) as thread:
+            return thread.submit(action).result()
 
     def place(self, name):
-        (self.directory / name).mkdir(exist_ok=True)
-        return self.directory / name
+        (self.base / name).mkdir(exist_ok=True)
+        return self.base / name
+
+    def install(self, name, files):
+        for file, text in files.items():
+            (self.place(name) / "next").write_text(text)
+            (self.place(name) / "next").replace(self.place(name) / file)
 
     def configure(self, name, text):
-        (self.place(name) / "next").write_text(text)
-        (self.place(name) / "next").replace(self.place(name) / "security.toml")
+        self.install(name, {"security.toml": text})
 
-    def start(self, name, command, *flags, security="", ip=NEAR, binary=WEED):
-        self.configure(name, security)
+    def launch(self, name, command, *flags, security="", ip=NEAR, binary=WEED):
+        """Starts a server. If `security` is None, its directory stays as it is."""
+        if security is not None:
+            self.configure(name, security)
         own = {"master": ["-mdir=.", "-volumeSizeLimitMB=64"], "volume": ["-dir=.", "-max=40"]}.get(command, [])
-        with open(self.directory / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen(
-                [*(self.there if ip == FAR else []), binary, command, f"-ip={ip}", f"-ip.bind={ip}", *own, *flags],
-                stdout=log, stderr=log, cwd=self.place(name), env=self.environment)
+        self.launch_exactly(name, [binary, command, f"-ip={ip}", f"-ip.bind={ip}", *own, *flags], far=ip == FAR)
+
+    def launch_exactly(self, name, words, far=False):
+        self.named[name] = node = Node(["env", "-C", self.place(name), *words], self.place(name), 0)
+        self.nodes.append(node)
+        self.on_host(far, node.start)
 
     def log(self, name):
-        return (self.directory / f"{name}.log").read_text()
+        return Path(self.named[name].log_path).read_text()
 
-    def reload(self, name, text):
-        before = self.log(name).count("SIGHUP: security settings reloaded")
-        self.configure(name, text)
-        self.processes[name].send_signal(signal.SIGHUP)
-        self.wait(f"{name} to reload", lambda: self.log(name).count("SIGHUP: security settings reloaded") > before)
+    def reload(self, name, text=None, files=None, signals=True):
+        """Replaces security.toml or other files, and waits until the server has taken them: on SIGHUP, or by itself."""
+        done = "SIGHUP: security settings reloaded" if signals else "changed and were reloaded"
+        before = self.log(name).count(done)
+        self.install(name, files or {"security.toml": text})
+        if signals:
+            self.named[name].signal(signal.SIGHUP)
+        self.wait(f"{name} to reload", lambda: self.log(name).count(done) > before)
 
-    def http(self, method, url, data=None, token=None, far=False, more=()):
-        arguments = ["curl", "-qsi", "-m", "20", "--noproxy", "*", "-H", "Expect:", "-X", method, *more]
-        arguments += ["-H", f"Authorization: Bearer {token}"] if token else []
-        arguments += [] if data is None else ["--data-binary", "@-"]
-        run = subprocess.run([*(self.there if far else []), *arguments, url], input=data, capture_output=True)
-        return Answer(run.stdout)
+    def http(self, method, url, data=None, token=None, far=False, tls=None, headers=None):
+        headers = (headers or {}) | ({"Authorization": f"Bearer {token}"} if token else {})
+        headers |= {} if data is None else {"Content-Type": "application/octet-stream"}
+        if tls:
+            # Browsers and curl offer both, and the server must choose the one that it speaks.
+            tls.set_alpn_protocols(["h2", "http/1.1"])
+        return self.on_host(far, lambda: fetch(method, url, data, headers, tls, timeout=20))
 
     def call(self, port, method, message=b"", far=False):
         """A gRPC call to the servers' host: its status and the bytes of its response."""
-        with ThreadPoolExecutor(1, initializer=self.enter_far if far else None) as thread:
-            connection = thread.submit(socket.create_connection, (NEAR, port), 20).result()
+        connection = self.on_host(far, lambda: socket.create_connection((NEAR, port), 20))
         head = {":method": "POST", ":scheme": "http", ":path": f"/{method}", ":authority": NEAR,
                 "content-type": "application/grpc"}
         with connection, connection.makefile("rb") as frames:
@@ -114,41 +141,26 @@ class Lab:
                 elif start[3] == http2.HEADERS and start[4] & http2.END_STREAM:
                     return http2.unpack_headers(payload)["grpc-status"], body
 
-    def enter_far(self):
-        with open(f"/proc/{self.outsider}/ns/net") as namespace:
-            assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
-
     def knows(self, server, master=NEAR):
         return f'"{server}"'.encode() in self.http("GET", f"http://{master}:9333/dir/status").body
 
     def assign(self, query="", master=NEAR):
         answer = self.http("GET", f"http://{master}:9333/dir/assign?{query}")
+        check(answer.status == 200, f"assign: {answer.status} {answer.body[:200]}")
         found = answer.json()
-        return found and (found["fid"], f"http://{found['url']}/{found['fid']}", answer.token)
+        return found["fid"], f"http://{found['url']}/{found['fid']}", answer.headers.get("authorization", "")[7:]
 
-    def tool(self, *arguments, far=False):
-        run = subprocess.run([*(self.there if far else []), WEED, *arguments], capture_output=True, text=True,
-                             cwd=self.place("tool"), env=self.environment)
-        assert run.returncode == 0, f"{arguments}: {run.stdout}{run.stderr}"
-        return run.stdout
-
-    def wait(self, what, condition):
-        deadline = time.monotonic() + 90
-        while not (result := condition()):
-            assert time.monotonic() < deadline, f"timeout waiting for {what}"
-            time.sleep(0.2)
-        return result
-
-    def close(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
+    def tool(self, *words, far=False, cwd=None):
+        """Returns the standard output of a command that must succeed."""
+        done = self.on_host(far, lambda: self.outcome(*words, cwd=cwd))
+        assert done.returncode == 0, done
+        return done.stdout
 
 
 def joining(lab):
     """A new cluster with a white list refuses an unlisted volume server, until the list has it."""
-    lab.start("master", "master", f"-whiteList={NEAR}")
-    lab.start("far", "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+    lab.launch("master", "master", f"-whiteList={NEAR}")
+    lab.launch("far", "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
     lab.wait("the refusal", lambda: "add it to the master's -whiteList" in lab.log("far"))
     for method in ("Assign", "LeaseAdminToken", "VolumeList", "KeepConnected"):
         lab.wait(method, lambda method=method: lab.call(19333, f"master_pb.Seaweed/{method}", far=True)[0] == DENIED)
@@ -161,9 +173,8 @@ def joining(lab):
 def s3_port_alone(lab):
     """The manual's first command for S3 opens no other port."""
     scaffold, start = (line.split("#")[0].split()[1:] for line in (ROOT / "docs/s3.md").read_text().splitlines()[:15] if line.startswith("    weed "))
-    lab.tool(*scaffold)
-    with open(lab.directory / "server.log", "wb") as log:
-        lab.processes["server"] = subprocess.Popen([WEED, *start], stdout=log, stderr=log, cwd=lab.place("tool"), env=lab.environment)
+    lab.tool(*scaffold, cwd=lab.place("server"))
+    lab.launch_exactly("server", [WEED, *start])
     lab.wait("the gateway", lambda: lab.http("GET", f"http://{NEAR}:8333/", far=True).status == 403)
     listening = subprocess.run(["ss", "-Hltn"], capture_output=True, text=True, check=True).stdout
     addresses = [line.split()[3] for line in listening.splitlines()]
@@ -173,29 +184,31 @@ def s3_port_alone(lab):
 def strangers(lab):
     """A cluster with S3 keeps the servers that it knows, names those that are not admitted, and takes no other."""
     def troubles():
-        return {one["title"]: one for one in lab.http("GET", f"http://{NEAR}:9333/cluster/report").json().get("troubles", [])}
+        answer = lab.http("GET", f"http://{NEAR}:9333/cluster/report")
+        check(answer.status == 200, f"the report: {answer.status} {answer.body[:200]}")
+        return {one["title"]: one for one in answer.json().get("troubles", [])}
 
     def restart(name, *words, **options):
-        lab.processes[name].kill(), lab.processes[name].wait()
-        lab.start(name, *words, **options)
+        lab.named[name].kill()
+        lab.launch(name, *words, **options)
 
     def refused(name, *flags):
-        (lab.directory / f"{name}.log").write_text("")
-        lab.start(name, *volume, *flags, ip=FAR)
+        (lab.base / f"{name}.log").write_text("")
+        lab.launch(name, *volume, *flags, ip=FAR)
         lab.wait(f"the refusal of {name}", lambda: "start the master with a -whiteList" in lab.log(name))
-        lab.processes[name].kill(), lab.processes[name].wait()
+        lab.named[name].kill()
     volume = "volume", f"-master={NEAR}:9333", "-insecure", "-preStopSeconds=0"
     problem = "1 volume server is not admitted, but can receive S3 objects"
-    lab.start("master", "master")
-    lab.start("near", *volume), lab.start("old", *volume, ip=FAR)
+    lab.launch("master", "master")
+    lab.launch("near", *volume), lab.launch("old", *volume, ip=FAR)
     lab.wait("both servers", lambda: lab.knows(f"{NEAR}:8080") and lab.knows(f"{FAR}:8080") and lab.assign("replication=001"))
     assert problem not in troubles() and lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01", far=True)[0] != DENIED
 
     # A gateway is enough, even for the next leader while it is away.
     lab.tool("scaffold", "-config=s3", "-output=.")
-    lab.start("s3", "s3", f"-master={NEAR}:9333", f"-config={lab.place('tool')}/s3.json")
+    lab.launch("s3", "s3", f"-master={NEAR}:9333", f"-config={lab.base}/s3.json")
     lab.wait("the gateway", lambda: "S3 gateway connected" in lab.log("master"))
-    lab.processes["s3"].kill()
+    lab.named["s3"].kill()
     restart("master", "master"), restart("old", *volume, ip=FAR)
     refused("new", "-port=8081")
     lab.wait("the known server", lambda: troubles().get(problem, {}).get("reasons") == [f"{FAR}:8080 calls from {FAR}"])
@@ -209,15 +222,15 @@ def strangers(lab):
         assert lab.call(19333, f"master_pb.Seaweed/{method}", far=True)[0] == DENIED, method
 
     # The id of an admitted server, which its page shows, opens nothing, with its address or with another.
-    lab.processes["near"].terminate(), lab.processes["near"].wait()
+    assert lab.named["near"].terminate(90) is not None
     shutil.copy(lab.place("near") / "vol_dir.uuid", lab.place("impostor"))
-    lab.processes["old"].terminate(), lab.processes["old"].wait()
+    assert lab.named["old"].terminate(90) is not None
     refused("impostor", "-port=8082"), refused("impostor", f"-ip={NEAR}")
     assert not lab.knows(f"{FAR}:8081") and not lab.knows(f"{FAR}:8082") and not lab.knows(f"{NEAR}:8080")
     # A known server that is away could return, so status still names it.
     assert troubles()[problem]["reasons"] == [f"{FAR}:8080 is disconnected, and may return"]
 
-    lab.start("new", *volume, "-port=8081", ip=FAR)
+    lab.launch("new", *volume, "-port=8081", ip=FAR)
     lab.configure("master", "guard.enforce = false")
     lab.wait("the released behavior", lambda: lab.knows(f"{FAR}:8081") and not any("not admitted" in title for title in troubles()))
     lab.configure("master", f'guard.white_list = "{NEAR},{FAR}"')
@@ -228,8 +241,8 @@ def warning_period(lab):
     """The successor of a SeaweedFS master serves unlisted callers, without tokens, until told otherwise."""
     (lab.place("master") / "m9333").mkdir()
     (lab.place("master") / "m9333/log").write_text('{"maxVolumeId":7}')
-    lab.start("master", "master", f"-whiteList={NEAR}", security=KEYS)
-    lab.start("far", "volume", f"-master={NEAR}:9333", security=KEYS, ip=FAR)
+    lab.launch("master", "master", f"-whiteList={NEAR}", security=KEYS)
+    lab.launch("far", "volume", f"-master={NEAR}:9333", security=KEYS, ip=FAR)
     lab.wait("the unlisted server", lambda: lab.knows(f"{FAR}:8080"))
     lab.wait("a volume", lab.assign)
     unlisted, listed = (lab.call(19333, "master_pb.Seaweed/Assign", b"\x08\x01", far=far)[1] for far in (True, False))
@@ -245,16 +258,16 @@ def lost_master(lab):
     for old in ("weed", "SeaweedFS"):
         (lab.place("master") / "m9333").mkdir()
         (lab.place("master") / "m9333/log").write_text('{"maxVolumeId":7}')
-        lab.start("master", "master", f"-whiteList={NEAR}")
-        lab.start(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+        lab.launch("master", "master", f"-whiteList={NEAR}")
+        lab.launch(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
         fid, url, _ = lab.wait("a volume", lab.assign)
         assert lab.http("PUT", url, b"data").status == 201
         lab.close()
         shutil.rmtree(lab.place("master"))
         if old == "SeaweedFS":  # its directories do not name a cluster
             (lab.place(old) / "cluster.json").unlink()
-        lab.start("master", "master", f"-whiteList={NEAR}")
-        lab.start(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
+        lab.launch("master", "master", f"-whiteList={NEAR}")
+        lab.launch(old, "volume", f"-master={NEAR}:9333", "-insecure", ip=FAR)
         lab.wait("the refusal", lambda old=old: "add it to the master's -whiteList" in lab.log(old))
         assert not lab.knows(f"{FAR}:8080")
         lab.reload("master", f'guard.white_list = "{FAR}"')
@@ -267,9 +280,9 @@ def lost_master(lab):
 
 def token_holder(lab):
     """With keys and no white list, an outsider's token reaches its own file and nothing else."""
-    lab.start("master", "master", "-v=2", security=KEYS)
-    lab.start("near", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS)
-    lab.start("far", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS, ip=FAR)
+    lab.launch("master", "master", "-v=2", security=KEYS)
+    lab.launch("near", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS)
+    lab.launch("far", "volume", f"-master={NEAR}:9333", "-v=2", security=KEYS, ip=FAR)
     secret, secret_url, _ = lab.wait("a volume", lab.assign)
     assert lab.http("PUT", secret_url, b"secret", sign(secret, WRITE_KEY)).status == 201
     own, url, _ = lab.assign()
@@ -282,7 +295,7 @@ def token_holder(lab):
     manifest = json.dumps({"size": 6, "chunks": [{"fid": secret, "offset": 0, "size": 6}]}).encode()
     for query in ("cm=true", "cm=1&type=replicate", "cm=true&proxied=true", "%63m=True"):
         assert lab.http("PUT", f"{url}?{query}", manifest, token, far=True).status == 401, query
-    assert lab.http("PUT", url, manifest, token, far=True, more=["-H", "x-change-epoch: 1"]).status == 401
+    assert lab.http("PUT", url, manifest, token, far=True, headers={"x-change-epoch": "1"}).status == 401
     assert lab.http("GET", url, token=sign(own, READ_KEY), far=True).body == b"own"
     assert not lab.knows(f"{FAR}:8080")
 
@@ -293,14 +306,14 @@ def token_holder(lab):
     assert lab.http("PUT", f"http://{NEAR}:8080/{fid}?cm=true", manifest, sign(fid, WRITE_KEY)).status == 201
     assert lab.http("GET", f"http://{FAR}:8080/{fid}", token=sign(fid, READ_KEY)).body == b"secret"
     pages = [lab.http("GET", f"http://{NEAR}:{path}").body.decode() for path in ("9333/", "9333/cluster/report", "8080/status")]
-    for text in [*pages, *map(lab.log, lab.processes)]:
+    for text in [*pages, *map(lab.log, lab.named)]:
         assert not any(word in text for word in (WRITE_KEY, READ_KEY, "eyJ")), "a secret is shown"
 
 
 def start_local_cluster(lab, security):
-    lab.start("master", "master", "-defaultReplication=001", security=security, ip=LOCAL)
+    lab.launch("master", "master", "-defaultReplication=001", security=security, ip=LOCAL)
     for port in (8080, 8081):
-        lab.start(f"volume{port}", "volume", f"-master={LOCAL}:9333", f"-port={port}", security=security, ip=LOCAL)
+        lab.launch(f"volume{port}", "volume", f"-master={LOCAL}:9333", f"-port={port}", security=security, ip=LOCAL)
     lab.wait("a volume", lambda: lab.assign(master=LOCAL))
 
 
@@ -314,19 +327,19 @@ def rotation(lab):
             _, url, token = lab.assign(master=LOCAL)
             statuses.append(lab.http("PUT", url, b"data", token).status)
 
-    writer = threading.Thread(target=write, daemon=True)
-    writer.start()
-    try:
-        for stage in (f'key = "{WRITE_KEY}"\nenforce = false', f'key = "{WRITE_KEY}"',
-                      f'key = "{WRITE_KEY}"\naccepted_keys = ["{NEXT_KEY}"]',
-                      f'key = "{NEXT_KEY}"\naccepted_keys = ["{WRITE_KEY}"]', f'key = "{NEXT_KEY}"'):
-            for name in ("volume8080", "master", "volume8081"):
-                lab.reload(name, f"[jwt.signing]\n{stage}")
-                count = len(statuses)
-                lab.wait("more writes", lambda count=count: len(statuses) > count + 3)
-    finally:
-        is_over.set()
-        writer.join()
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            for stage in (f'key = "{WRITE_KEY}"\nenforce = false', f'key = "{WRITE_KEY}"',
+                          f'key = "{WRITE_KEY}"\naccepted_keys = ["{NEXT_KEY}"]',
+                          f'key = "{NEXT_KEY}"\naccepted_keys = ["{WRITE_KEY}"]', f'key = "{NEXT_KEY}"'):
+                for name in ("volume8080", "master", "volume8081"):
+                    lab.reload(name, f"[jwt.signing]\n{stage}")
+                    count = len(statuses)
+                    lab.wait("more writes", lambda count=count: len(statuses) > count + 3)
+        finally:
+            is_over.set()
+            writer.result()
     assert set(statuses) == {201}, statuses
     fid, url, _ = lab.assign(master=LOCAL)
     assert [lab.http("PUT", url, b"data", token).status for token in (None, sign(fid, WRITE_KEY))] == [401, 401]
@@ -336,7 +349,7 @@ def commands(lab):
     """The commands need no key of their own."""
     start_local_cluster(lab, KEYS)
     master, data = f"-master={LOCAL}:9333", os.urandom(2_500_000)
-    (lab.place("tool") / "source").write_bytes(data)
+    (lab.base / "source").write_bytes(data)
     fid = json.loads(lab.tool("upload", master, "-maxMB=1", "source"))[0]["fid"]
     lab.tool("download", master, f"-dir={lab.place('downloads')}", fid)
     assert (lab.place("downloads") / "source").read_bytes() == data
@@ -359,51 +372,55 @@ def gateways(lab):
         return skip("gateways", "SeaweedFS is not available")
     security = KEYS + f'[guard]\nwhite_list = "{LOCAL}"\n'
     start_local_cluster(lab, security)
-    lab.start("filer", "filer", f"-master={LOCAL}:9333", "-maxMB=1", "-defaultStoreDir=.", "-localSocket=filer.sock",
+    lab.launch("filer", "filer", f"-master={LOCAL}:9333", "-maxMB=1", "-defaultStoreDir=.", "-localSocket=filer.sock",
               "-s3", "-s3.localSocket=s3.sock", security=security, ip=LOCAL, binary=peer)
     data = os.urandom(2_500_000)
     lab.wait("a bucket", lambda: lab.http("PUT", f"http://{LOCAL}:8333/bucket").status in (200, 409))
     for url in (f"http://{LOCAL}:8888/folder/file", f"http://{LOCAL}:8333/bucket/object"):
-        binary = ["-H", "Content-Type: application/octet-stream"]
-        lab.wait("a write", lambda url=url, binary=binary: lab.http("PUT", url, data, more=binary).status in (200, 201))
+        lab.wait("a write", lambda url=url: lab.http("PUT", url, data).status in (200, 201))
         assert lab.http("GET", url).body == data, url
         assert lab.http("DELETE", url).status == 204, url
         assert lab.http("GET", url).status == 404, url
     assert lab.http("DELETE", f"http://{LOCAL}:8333/bucket").status == 204
 
 
-def connect_outsider(process):
-    while os.readlink(f"/proc/{process}/ns/net") == os.readlink("/proc/self/ns/net"):
-        time.sleep(0.01)
-    subprocess.run(f"ip link add near type veth peer name far netns {process}".split(), check=True)
-    for prefix, link, address in (([], "near", NEAR), (["nsenter", "-t", str(process), "-n"], "far", FAR)):
-        for words in ("link set lo up", f"addr add {address}/24 dev {link}", f"link set {link} up"):
-            subprocess.run([*prefix, "ip", *words.split()], check=True)
+@contextlib.contextmanager
+def far_host():
+    """Yields the id of a process in a second network namespace, which has the address FAR."""
+    with subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep 3600"], stdout=subprocess.PIPE) as holder:
+        try:
+            holder.stdout.readline()
+            subprocess.run(f"ip link add near type veth peer name far netns {holder.pid}".split(), check=True)
+            for prefix, link, address in (([], "near", NEAR), (["nsenter", "-t", str(holder.pid), "-n"], "far", FAR)):
+                for words in ("link set lo up", f"addr add {address}/24 dev {link}", f"link set {link} up"):
+                    subprocess.run([*prefix, "ip", *words.split()], check=True)
+            yield holder.pid
+        finally:
+            holder.kill()
 
 
-def main(*functions):
-    scenarios = {f.__name__: f for f in functions}
-    if private_network.MARKER not in os.environ:
+def main(*functions, needs_seaweedfs=False):
+    title, scenarios = Path(sys.argv[0]).stem, {f.__name__: f for f in functions}
+    if set(sys.argv[1:]) - set(scenarios):
+        sys.exit(sys.modules["__main__"].__doc__)
+    if needs_seaweedfs and private_network.MARKER not in os.environ:
         os.environ["GO_WEED"] = find_original(os.environ.get("GO_WEED"))[0] or ""
-    if not private_network.enter():
-        return skip("access", "this system does not permit network namespaces")
-    outsider = subprocess.Popen(["unshare", "--net", "sleep", "3600"])
-    try:
-        connect_outsider(outsider.pid)
+    if not shutil.which("ip") or not private_network.enter():
+        return skip(title, "it needs `ip` and network namespaces")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    # Variables and files of the user must not configure the servers.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("WEED")}
+    with far_host() as outsider:
         for name in sys.argv[1:] or scenarios:
-            with tempfile.TemporaryDirectory() as directory:
-                lab = Lab(directory, outsider.pid)
+            with (tempfile.TemporaryDirectory() as base, mock.patch.dict(os.environ, environment, clear=True, HOME=base),
+                  contextlib.closing(Lab(Path(base), outsider)) as lab):
                 try:
                     scenarios[name](lab)
                 except Exception:
-                    print(*(f"--- {server}\n{lab.log(server)[-2500:]}" for server in lab.processes), sep="\n")
+                    print(*(f"--- {node.name}\n{node.log()}" for node in lab.named.values()), sep="\n")
                     raise
-                finally:
-                    lab.close()
-            print(f"access: {name}: ok", flush=True)
-    finally:
-        outsider.kill()
+            print(f"{title}: {name}: ok", flush=True)
 
 
 if __name__ == "__main__":
-    main(joining, s3_port_alone, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways)
+    main(joining, s3_port_alone, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways, needs_seaweedfs=True)

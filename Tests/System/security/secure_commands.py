@@ -12,7 +12,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
-from access import NEAR, READ_KEY, main, sign
+from access import NEAR, READ_KEY, client_context, main, sign
 
 COMMANDS = """
     cluster status {master}
@@ -41,22 +41,21 @@ COMMANDS = """
 def certificates(lab):
     """After `weed certs`, with a read key and no white list, every command works from another host."""
     lab.tool("certs", "-dir=certs", "-inPlace", NEAR)
-    certs, master = lab.place("tool") / "certs", f"-master={NEAR}:9333"
+    certs, master = lab.base / "certs", f"-master={NEAR}:9333"
     security = (certs / f"hosts/{NEAR}/security.toml").read_text() + f'[jwt.signing.read]\nkey = "{READ_KEY}"\n'
-    lab.start("master", "master", "-defaultReplication=001", security=security)
+    lab.launch("master", "master", "-defaultReplication=001", security=security)
     ports = (8080, 8081, 8082)
     for port in ports:
-        lab.start(f"volume{port}", "volume", f"-master={NEAR}:9333", f"-port={port}", f"-port.public={port + 100}",
+        lab.launch(f"volume{port}", "volume", f"-master={NEAR}:9333", f"-port={port}", f"-port.public={port + 100}",
                   "-readMode=redirect", security=security)
-    trust = ["--cacert", certs / "client/ca.crt"]
-    identity = [*trust, "--cert", certs / "client/tls.crt", "--key", certs / "client/tls.key"]
-    lab.wait("the servers", lambda: lab.http("GET", f"https://{NEAR}:9333/dir/status", more=identity).body.count(b"PublicUrl") == 3)
+    trust, identity = client_context(None, certs / "client"), client_context(certs / "client", certs / "client")
+    lab.wait("the servers", lambda: lab.http("GET", f"https://{NEAR}:9333/dir/status", tls=identity).body.count(b"PublicUrl") == 3)
 
     def run(*arguments):
         return lab.tool(f"-config_dir={certs}/client", *arguments, far=True)
 
     data = os.urandom(2_500_000)
-    (lab.place("tool") / "source").write_bytes(data)
+    (lab.base / "source").write_bytes(data)
     run("volume", "grow", master, "-count=1")
     fid = json.loads(run("upload", master, "-maxMB=1", "source"))[0]["fid"]
     volume, token = fid.split(",")[0], sign(fid, READ_KEY)
@@ -68,12 +67,12 @@ def certificates(lab):
         run(*command, master, fid)
         run("download", master, f"-dir={lab.place(command[0])}", fid)
         assert (lab.place(command[0]) / "source").read_bytes() == data, command
-    assert lab.http("GET", f"https://{NEAR}:8080/deleted?volumeId={volume}", far=True, more=trust).status == 401
+    assert lab.http("GET", f"https://{NEAR}:8080/deleted?volumeId={volume}", far=True, tls=trust).status == 401
 
     # Redirects lead to a public port, in the scheme that the client came with.
-    answer = lab.http("GET", f"https://{NEAR}:9333/{fid}?jwt={token}", far=True, more=identity)
+    answer = lab.http("GET", f"https://{NEAR}:9333/{fid}?jwt={token}", far=True, tls=identity)
     assert answer.headers["location"].startswith(f"https://{NEAR}:818")
-    assert lab.http("GET", answer.headers["location"], far=True, more=trust).body == data
+    assert lab.http("GET", answer.headers["location"], far=True, tls=trust).body == data
     answers = {port: lab.http("GET", f"http://{NEAR}:{port + 100}/{fid}?jwt={token}", far=True) for port in ports}
     (spare,) = (port for port in ports if answers[port].status == 301)
     assert lab.http("GET", answers[spare].headers["location"], far=True).body == data

@@ -9,129 +9,45 @@ stalls   Unfinished handshakes are bounded in number and time, and do not keep o
 Runs in network namespaces of its own. WEED_BINARY names the binary.
 """
 
-import base64
 import contextlib
-import hmac
-import http.client
 import json
 import os
 import random
 import resource
-import shutil
-import signal
 import socket
-import ssl
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from search_path import ROOT
-import private_network
-from skips import skip
+import search_path  # noqa: F401
+from access import FAR, LOCAL, NEAR, client_context, main, sign
+from local_cluster import fetch
 
-WEED = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/release/weed"))
-LOCAL, NEAR, FAR = "127.0.0.1", "192.0.2.1", "192.0.2.2"
 MASTERS = [f"{LOCAL}:{port}" for port in (9333, 9334, 9335)]
 VOLUMES = [f"{LOCAL}:{port}" for port in (8080, 8081, 8082)]
 RETRY_PAUSE = 0.5
 RAFT_PREFACE = b"\xd3WEEDRF\x01"
 
 
-def wait(what, condition):
-    deadline = time.monotonic() + 90
-    while True:
-        with contextlib.suppress(OSError, http.client.HTTPException):
-            if result := condition():
-                return result
-        assert time.monotonic() < deadline, f"timeout waiting for {what}"
-        time.sleep(0.2)
-
-
 def request(context, method, url, body=None, token=None):
     """Status, body and token of the response; without a context the request is plaintext."""
-    address, _, path = url.partition("/")
-    if context:
-        connection = http.client.HTTPSConnection(address, timeout=30, context=context)
-    else:
-        connection = http.client.HTTPConnection(address, timeout=30)
-    with contextlib.closing(connection):
-        connection.request(method, "/" + path, body, {"Authorization": token} if token else {})
-        response = connection.getresponse()
-        return response.status, response.read(), response.getheader("Authorization")
+    answer = fetch(method, f"{'https' if context else 'http'}://{url}", body, {"Authorization": token} if token else {}, context, timeout=30)
+    return answer.status, answer.body, answer.headers.get("authorization")
 
 
-def client_context(identity, *authorities):
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    for directory in authorities:
-        context.load_verify_locations(directory / "ca.crt")
-    if identity:
-        context.load_cert_chain(identity / "tls.crt", identity / "tls.key")
-    return context
+def certs(lab, name, host):
+    """The directories that `weed certs` writes for a host and for clients, under a new CA."""
+    lab.offline("certs", f"-dir={lab.base / name}", "-inPlace", host)
+    return lab.base / name / "hosts" / host, lab.base / name / "client"
 
 
-def sign(fid, key):
-    def encode(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-    text = ".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, {"fid": fid}))
-    return f"Bearer {text}.{encode(hmac.digest(key.encode(), text.encode(), 'sha256'))}"
-
-
-class Lab:
-    """Servers that each have a directory for their data, certificates and security.toml."""
-
-    def __init__(self, directory):
-        self.directory, self.processes = Path(directory), {}
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("WEED")} | {"HOME": directory}
-
-    def place(self, name):
-        (self.directory / name).mkdir(exist_ok=True)
-        return self.directory / name
-
-    def run(self, *arguments, prefix=(), cwd="tool"):
-        return subprocess.run([*prefix, WEED, *arguments], capture_output=True, text=True, cwd=self.place(cwd),
-                              env=self.environment, timeout=120)
-
-    def certs(self, name, host):
-        """The directories that `weed certs` writes for a host and for clients, under a new CA."""
-        done = self.run("certs", f"-dir={self.directory / name}", "-inPlace", host)
-        assert done.returncode == 0, done.stderr
-        return self.directory / name / "hosts" / host.split("+")[0], self.directory / name / "client"
-
-    def start(self, address, command, *flags):
-        host, port = address.split(":")
-        own = ["-mdir=.", "-volumeSizeLimitMB=256"] if command == "master" else ["-dir=.", "-max=30"]
-        with open(self.place(address) / "log", "ab") as log:
-            self.processes[address] = subprocess.Popen(
-                [WEED, command, f"-ip={host}", f"-ip.bind={host}", f"-port={port}", *own, *flags],
-                stdout=log, stderr=log, cwd=self.place(address), env=self.environment)
-
-    def log(self, address):
-        return (self.place(address) / "log").read_text()
-
-    def install(self, address, files):
-        for name, text in files.items():
-            (self.place(address) / "next").write_text(text)
-            (self.place(address) / "next").replace(self.place(address) / name)
-
-    def reload(self, address, files, signals):
-        """Replaces files, and waits until the server has taken them: on SIGHUP, or by itself."""
-        done = "SIGHUP: security settings reloaded" if signals else "changed and were reloaded"
-        before = self.log(address).count(done)
-        self.install(address, files)
-        if signals:
-            self.processes[address].send_signal(signal.SIGHUP)
-        wait(f"{address} to reload", lambda: self.log(address).count(done) > before)
-
-    def close(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
+def start(lab, address, command, *flags):
+    host, port = address.split(":")
+    size = "-volumeSizeLimitMB=256" if command == "master" else "-max=30"
+    lab.launch(address, command, f"-port={port}", size, *flags, security=None, ip=host)
 
 
 def settings(mode=None, key=None, accepted=None, enforce=True, https=True):
@@ -155,8 +71,8 @@ def contents(directory, *names):
 class Load:
     """Clients that write to three replicas, read and delete; each operation is retried once."""
 
-    def __init__(self, seed):
-        self.context = None
+    def __init__(self, lab, seed):
+        self.lab, self.context = lab, None
         self.live, self.deleted, self.retried, self.failed = {}, [], [], []
         self.operations, self.is_over = 0, False
         self.threads = [threading.Thread(target=self.work, args=(random.Random(seed + n),), daemon=True)
@@ -189,7 +105,7 @@ class Load:
         for failures in (self.retried, self.failed):
             try:
                 return operation(*arguments)
-            except (AssertionError, OSError, http.client.HTTPException) as error:
+            except (AssertionError, OSError, ValueError, IndexError) as error:
                 failures.append(f"{time.strftime('%T')} {operation.__name__}: {error!r}")
                 time.sleep(RETRY_PAUSE)
         return None
@@ -207,7 +123,7 @@ class Load:
 
     def run_on(self, operations=30):
         goal = self.operations + operations
-        wait("the load", lambda: self.operations >= goal or self.failed)
+        self.lab.wait("the load", lambda: self.operations >= goal or self.failed)
         assert not self.failed, self.failed
 
     def stop(self):
@@ -220,17 +136,17 @@ def rollout(lab):
     seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
     print(f"seed {seed}", flush=True)
     chance = random.Random(seed)
-    (old, old_client), (new, new_client) = lab.certs("old", LOCAL), lab.certs("new", LOCAL)
+    (old, old_client), (new, new_client) = certs(lab, "old", LOCAL), certs(lab, "new", LOCAL)
     for address in MASTERS:
-        lab.start(address, "master", "-peers=" + ",".join(MASTERS))
+        start(lab, address, "master", "-peers=" + ",".join(MASTERS))
     for address in VOLUMES:
-        lab.start(address, "volume", "-master=" + ",".join(MASTERS))
-    wait("a writable volume", lambda: request(None, "GET", f"{MASTERS[0]}/dir/assign?replication=002")[0] == 200)
-    load = Load(seed)
+        start(lab, address, "volume", "-master=" + ",".join(MASTERS))
+    lab.wait("a writable volume", lambda: request(None, "GET", f"{MASTERS[0]}/dir/assign?replication=002")[0] == 200)
+    load = Load(lab, seed)
 
     def step(name, files, signals=True):
         for address in chance.sample(MASTERS + VOLUMES, 6):
-            lab.reload(address, files, signals)
+            lab.reload(address, files=files, signals=signals)
             load.run_on()
         print(f"{name}: {load.operations} operations, {len(load.retried)} retried", flush=True)
 
@@ -246,7 +162,7 @@ def rollout(lab):
         load.context = client_context(old_client, old)
         assert all(plaintext_connections(address) for address in MASTERS)
         step("prefer", settings("prefer", "first", enforce=False))
-        wait("the last plaintext connection", lambda: not any(map(plaintext_connections, MASTERS + VOLUMES)))
+        lab.wait("the last plaintext connection", lambda: not any(map(plaintext_connections, MASTERS + VOLUMES)))
         step("require", settings("require", "first"))
         step("accept the new key", settings("require", "first", "second"))
         step("sign with the new key", settings("require", "second", "first"))
@@ -272,77 +188,61 @@ def check_closed(lab, load, old_context, client):
     fid = next(iter(load.live))
     for address in MASTERS + VOLUMES:
         assert request(None, "GET", f"{address}/healthz")[0] == 400
-    for token in (None, sign(fid, "first")):
+    for token in (None, "Bearer " + sign(fid, "first")):
         assert request(load.context, "DELETE", f"{VOLUMES[0]}/{fid}", None, token)[0] == 401
     with contextlib.suppress(OSError):
         raise AssertionError(f"the old CA still works: {request(old_context, 'GET', f'{MASTERS[0]}/dir/status')}")
     masters, own = "-master=" + ",".join(MASTERS), f"-config_dir={client}"
-    report = wait("a healthy cluster", lambda: (done := lab.run(own, "cluster", "status", masters)).returncode == 0 and done)
+    report = lab.wait("a healthy cluster", lambda: (done := lab.outcome(own, "cluster", "status", masters)).returncode == 0 and done)
     assert report.stdout.count(" require ") == 6, report.stdout
     for command in (["raft", "list"], ["volume", "list"], ["download", fid], ["delete", fid]):
         at = 2 if command[1] == "list" else 1
-        done = lab.run(own, *command[:at], masters, *command[at:])
-        assert done.returncode == 0, f"{command}: {done.stderr}"
-
-
-@contextlib.contextmanager
-def far_host():
-    """A second namespace at FAR; gives the command prefix that runs a program there."""
-    holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep 600"], stdout=subprocess.PIPE)
-    try:
-        holder.stdout.readline()
-        there = ["nsenter", "-t", str(holder.pid), "-n"]
-        for prefix, line in (([], f"link add near type veth peer name far netns {holder.pid}"),
-                             ([], f"address add {NEAR}/24 dev near"), ([], "link set near up"),
-                             (there, f"address add {FAR}/24 dev far"), (there, "link set far up")):
-            subprocess.run([*prefix, "ip", *line.split()], check=True)
-        yield there
-    finally:
-        holder.kill()
-        holder.wait()
+        lab.offline(own, *command[:at], masters, *command[at:])
 
 
 def raft(lab):
-    (host, client), (_, foreign) = lab.certs("ours", NEAR), lab.certs("theirs", NEAR)
+    (host, client), (_, foreign) = certs(lab, "ours", NEAR), certs(lab, "theirs", NEAR)
     masters = [f"{NEAR}:9333", f"{NEAR}:9334"]
     grpc_only = settings(https=False)
     lab.install("member", contents(client) | grpc_only)
     lab.install("foreign", contents(foreign) | contents(client, "ca.crt") | grpc_only)
-    with far_host() as there:
-        for address in masters:
-            lab.install(address, contents(host) | grpc_only)
-            lab.start(address, "master", "-peers=" + ",".join(masters), f"-whiteList={NEAR},{FAR}")
-        wait("a leader", lambda: b'"Leader"' in request(None, "GET", f"{masters[0]}/cluster/status")[1])
-        listed = lab.run("raft", "list", f"-master={masters[0]}", prefix=there, cwd="member")
-        assert listed.returncode == 0 and masters[1] in listed.stdout, listed
-        for name, reason in (("tool", "Raft requires mutual TLS"), ("foreign", "rejected our certificate")):
-            for command in (["list"], ["remove", masters[1]]):
-                done = lab.run("raft", command[0], f"-master={masters[0]}", *command[1:], prefix=there, cwd=name)
-                assert done.returncode != 0 and reason in done.stderr, done
-        # HTTPS that asks for no certificate is no way in either, and Raft's session serves no HTTP.
-        https = '[https.master]\ncert = "tls.crt"\nkey = "tls.key"\n'
-        lab.reload(masters[0], {"security.toml": grpc_only["security.toml"] + https}, signals=True)
-        for identity, protocol, sent, answer in ((None, "http/1.1", RAFT_PREFACE, b"Raft requires mutual TLS"),
-                                                 (client, "weed-raft", b"GET /dir/status HTTP/1.1\r\nHost: a\r\n\r\n", b"")):
-            context = client_context(identity, host)
-            context.set_alpn_protocols([protocol])
-            with context.wrap_socket(socket.create_connection((NEAR, 9333), 30), server_hostname=NEAR) as connection:
-                connection.sendall(sent)
-                received = connection.recv(1000)
-                assert answer in received and bool(answer) == bool(received), received
+    for address in masters:
+        lab.install(address, contents(host) | grpc_only)
+        start(lab, address, "master", "-peers=" + ",".join(masters), f"-whiteList={NEAR},{FAR}")
+    lab.wait("a leader", lambda: b'"Leader"' in request(None, "GET", f"{masters[0]}/cluster/status")[1])
+
+    def from_afar(name, command, *words):
+        return lab.on_host(True, lambda: lab.outcome("raft", command, f"-master={masters[0]}", *words, cwd=lab.place(name)))
+
+    listed = from_afar("member", "list")
+    assert listed.returncode == 0 and masters[1] in listed.stdout, listed
+    for name, reason in (("plain", "Raft requires mutual TLS"), ("foreign", "rejected our certificate")):
+        for command in (["list"], ["remove", masters[1]]):
+            done = from_afar(name, *command)
+            assert done.returncode != 0 and reason in done.stderr, done
+    # HTTPS that asks for no certificate is no way in either, and Raft's session serves no HTTP.
+    lab.reload(masters[0], grpc_only["security.toml"] + '[https.master]\ncert = "tls.crt"\nkey = "tls.key"\n')
+    for identity, protocol, sent, answer in ((None, "http/1.1", RAFT_PREFACE, b"Raft requires mutual TLS"),
+                                             (client, "weed-raft", b"GET /dir/status HTTP/1.1\r\nHost: a\r\n\r\n", b"")):
+        context = client_context(identity, host)
+        context.set_alpn_protocols([protocol])
+        with context.wrap_socket(socket.create_connection((NEAR, 9333), 30), server_hostname=NEAR) as connection:
+            connection.sendall(sent)
+            received = connection.recv(1000)
+            assert answer in received and bool(answer) == bool(received), received
 
 
 def stalls(lab):
     limit, timeout, extra = 2048, 10, 300
-    host, _ = lab.certs("ours", LOCAL)
+    host, _ = certs(lab, "ours", LOCAL)
     lab.install(VOLUMES[0], contents(host) | settings())
-    lab.start(VOLUMES[0], "volume", f"-master={MASTERS[0]}")
+    start(lab, VOLUMES[0], "volume", f"-master={MASTERS[0]}")
     context = client_context(None, host)
-    wait("the server", lambda: request(context, "GET", f"{VOLUMES[0]}/status")[0] == 200)
+    lab.wait("the server", lambda: request(context, "GET", f"{VOLUMES[0]}/status")[0] == 200)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
     def descriptors():
-        return len(os.listdir(f"/proc/{lab.processes[VOLUMES[0]].pid}/fd"))
+        return len(os.listdir(f"/proc/{lab.named[VOLUMES[0]].pid}/fd"))
 
     idle = descriptors()
     with contextlib.ExitStack() as stack:
@@ -350,29 +250,8 @@ def stalls(lab):
             stack.enter_context(socket.create_connection((LOCAL, 8080), 30)).sendall(b"\x16\x03\x01\x02"[:number % 5])
         assert request(context, "GET", f"{VOLUMES[0]}/status")[0] == 200
         assert descriptors() < idle + limit + extra / 2
-        wait(f"the handshake timeout of {timeout} s", lambda: descriptors() < idle + 10)
-
-
-def main():
-    scenarios = {scenario.__name__: scenario for scenario in (rollout, raft, stalls)}
-    if set(sys.argv[1:]) - set(scenarios):
-        sys.exit(__doc__)
-    if not shutil.which("ip") or not private_network.enter():
-        return skip("secure_rollout", "it needs `ip` and network namespaces")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    for name in sys.argv[1:] or scenarios:
-        with tempfile.TemporaryDirectory(prefix="weed-tls-") as directory:
-            lab = Lab(directory)
-            try:
-                scenarios[name](lab)
-            except Exception:
-                for address in lab.processes:
-                    print(f"--- {address}\n" + "\n".join(lab.log(address).splitlines()[-25:]))
-                raise
-            finally:
-                lab.close()
-        print(f"ok {name}", flush=True)
+        lab.wait(f"the handshake timeout of {timeout} s", lambda: descriptors() < idle + 10)
 
 
 if __name__ == "__main__":
-    main()
+    main(rollout, raft, stalls)

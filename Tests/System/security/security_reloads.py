@@ -4,6 +4,7 @@
 Runs in network namespaces of its own. WEED_BINARY names the binary.
 """
 
+import contextlib
 import json
 import shutil
 import signal
@@ -15,7 +16,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
-from access import KEYS, LOCAL, NEAR, WEED, main
+from access import KEYS, LOCAL, NEAR, client_context, main
 
 AUTHORITY = """
 [ca]
@@ -35,7 +36,7 @@ DAY = 86400
 
 def issue(lab, stem, *extensions, name=NEAR, host=NEAR, issuer="ca", start=-DAY, end=DAY):
     """Returns a certificate and its key, which also stay beside the CA of `weed certs`."""
-    directory = lab.place("tool") / "certs/ca"
+    directory = lab.base / "certs/ca"
     (directory / "index").touch()
     (directory / "authority").write_text(AUTHORITY)
     (directory / "extensions").write_text("\n".join([f"subjectAltName=IP:{host}", *extensions]))
@@ -47,38 +48,36 @@ def issue(lab, stem, *extensions, name=NEAR, host=NEAR, issuer="ca", start=-DAY,
     return [(directory / f"{stem}.{kind}").read_text() for kind in ("crt", "key")]
 
 
-def run(lab, *arguments):
-    return subprocess.run([WEED, *arguments], capture_output=True, text=True, cwd=lab.place("tool"), env=lab.environment)
-
-
 def start_secured(lab):
     """Starts a master and a volume server that allow two names; returns the directory of their files and their settings."""
     lab.tool("certs", "-dir=certs", "-inPlace", NEAR, "excluded")
-    own = lab.place("tool") / f"certs/hosts/{NEAR}"
+    own = lab.base / f"certs/hosts/{NEAR}"
     security = (own / "security.toml").read_text().replace("[https.volume]", f'[https.volume]\nca = "{own}/ca.crt"')
     for role in ("master", "volume"):
         security = security.replace(f"[grpc.{role}]", f'[grpc.{role}]\nallowed_commonNames = "{NEAR},client"')
     (own / "security.toml").write_text(security)
-    (lab.place("tool") / "source").write_text("content")
-    lab.start("master", "master", security=security)
-    lab.start("volume", "volume", f"-master={NEAR}:9333", security=security)
+    (lab.base / "source").write_text("content")
+    lab.launch("master", "master", security=security)
+    lab.launch("volume", "volume", f"-master={NEAR}:9333", security=security)
     lab.wait("an upload", lambda: client(lab, "upload", "source").returncode == 0)
     return own, security
 
 
 def client(lab, *arguments):
-    return run(lab, *arguments, "-config_dir=certs/client", f"-master={NEAR}:9333")
+    return lab.outcome(*arguments, "-config_dir=certs/client", f"-master={NEAR}:9333")
 
 
 def allowed_names(lab):
     """A name that is not allowed is refused on HTTPS ports that have a CA of their own."""
     start_secured(lab)
     for place, expected in (("client", 200), ("hosts/excluded", 0)):
-        files = lab.place("tool") / "certs" / place
-        identity = ["--cacert", files / "ca.crt", "--cert", files / "tls.crt", "--key", files / "tls.key"]
+        files = lab.base / "certs" / place
         for path in ("9333/dir/assign", "8080/status"):
-            assert lab.http("GET", f"https://{NEAR}:{path}", far=True, more=identity).status == expected, (place, path)
-    assert "allowed_commonNames" in run(lab, "volume", "list", "-config_dir=certs/hosts/excluded", f"-master={NEAR}:9333").stderr
+            status, tls = 0, client_context(files, files)
+            with contextlib.suppress(OSError):
+                status = lab.http("GET", f"https://{NEAR}:{path}", far=True, tls=tls).status
+            assert status == expected, (place, path)
+    assert "allowed_commonNames" in lab.outcome("volume", "list", "-config_dir=certs/hosts/excluded", f"-master={NEAR}:9333").stderr
 
 
 def renewals(lab):
@@ -102,12 +101,12 @@ def renewals(lab):
         '"middle" is not trusted': (leaf, key),
         "its issuer": (leaf + expired, key),
     }.items():
-        offsets = {name: len(lab.log(name)) for name in lab.processes}
+        offsets = {name: len(lab.log(name)) for name in lab.named}
         install(*files)
         for name, offset in offsets.items():
-            check = run(lab, "config", name, f"-ip={NEAR}", f"-config_dir={own}")
+            check = lab.outcome("config", name, f"-ip={NEAR}", f"-config_dir={own}")
             assert check.returncode == 78 and reason in check.stderr, (reason, check.stderr)
-            lab.processes[name].send_signal(signal.SIGHUP)
+            lab.named[name].signal(signal.SIGHUP)
             lab.wait(reason, lambda name=name, offset=offset, reason=reason: any(
                 "not reloaded" in line and reason in line for line in lab.log(name)[offset:].splitlines()))
         assert client(lab, "upload", "source").returncode == 0, reason
@@ -126,7 +125,7 @@ def renewals(lab):
     # A flaw at start is a warning, and does not block the reload of other settings.
     lab.close()
     install(*issue(lab, "leaf", "extendedKeyUsage=serverAuth"))
-    lab.start("flawed", "master", security=security)
+    lab.launch("flawed", "master", security=security)
     lab.wait("the start", lambda: "ready after" in lab.log("flawed"))
     assert "clientAuth" in lab.log("flawed")
     lab.reload("flawed", security + f'white_list = "{NEAR}"')
@@ -139,10 +138,10 @@ def failed_reloads(lab):
     for name, port in ports.items():
         (lab.place(name) / "options.toml").write_text(f'whiteList = "{LOCAL}"')
         role = ["volume", f"-master={masters}"] if name == "volume" else ["master", f"-peers={masters}"]
-        lab.start(name, *role, f"-port={port}", f"-metricsPort={port + 100}", "-options=options.toml", security=KEYS, ip=LOCAL)
+        lab.launch(name, *role, f"-port={port}", f"-metricsPort={port + 100}", "-options=options.toml", security=KEYS, ip=LOCAL)
 
     def reports(names):
-        status = run(lab, "cluster", "status", f"-master={masters}", "-o=json")
+        status = lab.outcome("cluster", "status", f"-master={masters}", "-o=json")
         issues = json.loads(status.stdout or "{}").get("troubles", [])
         listed = {reason.split(":")[-1] for issue in issues if "reload" in issue["title"] for reason in issue["reasons"]}
         return status.returncode == bool(names) and listed == {str(ports[name]) for name in names} and all(
@@ -154,7 +153,7 @@ def failed_reloads(lab):
         lab.configure(name, KEYS + "[guard")
     lab.wait("four failures", lambda: reports(ports))
     (lab.place("second") / "options.toml").write_text('whiteList = "no address"')
-    lab.processes["second"].send_signal(signal.SIGHUP)
+    lab.named["second"].signal(signal.SIGHUP)
     for name in ports:
         lab.configure(name, KEYS)
     lab.wait("only the invalid options", lambda: "were reloaded" in lab.log("second") and reports(["second"]))
@@ -167,19 +166,19 @@ def missing_settings(lab):
     """A file that is not read and a setting that a command lacks are named."""
     (lab.place("beside") / "weed.toml").write_text("")
     lab.configure("beside", KEYS)
-    said = run(lab, "config", "server", f"-options={lab.place('beside')}/weed.toml")
+    said = lab.outcome("config", "server", f"-options={lab.place('beside')}/weed.toml")
     assert "no security.toml found" in said.stdout and "beside/security.toml is ignored" in said.stderr, said
 
     start_secured(lab)
-    lab.start("plain", "master", "-port=9444")
+    lab.launch("plain", "master", "-port=9444")
     lab.wait("the plaintext master", lambda: "ready after" in lab.log("plain"))
-    settings = (lab.place("tool") / "certs/client/security.toml").read_text()
+    settings = (lab.base / "certs/client/security.toml").read_text()
     for text, port, expected in (
             ("", 9333, "[https.client]"), (settings.replace('"require"', '"allow"'), 9333, "tls.mode"), (settings, 9444, "[https.master]"),
             ('[https.client]\nenabled = true\nca = "certs/ca/ca.crt"', 9333, "https.client.cert")):
-        lab.configure("tool", text)
+        lab.configure(".", text)
         for command in (["volume", "list"], ["download", "1,01637037d6"]):
-            said = run(lab, *command, f"-master={NEAR}:{port}").stderr
+            said = lab.outcome(*command, f"-master={NEAR}:{port}").stderr
             assert expected in said, (command, expected, said)
 
 
