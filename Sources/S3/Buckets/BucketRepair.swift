@@ -220,7 +220,9 @@ package struct BucketRepair: Sendable {
             ? .restored : nil
     }
 
-    /// Reads an object through, from the cluster or `saved` chunks; a server that is down is an error, and no proof of a loss.
+    /// Reads an object through, from the cluster or `saved` chunks.
+    ///
+    /// A server that is down is an error, and no proof of a loss.
     private func canRead(_ record: NameRecord, from saved: SavedChunks?) async throws -> Bool {
         do {
             let reader = try await ObjectReader(

@@ -73,7 +73,9 @@ extension ClusterLink.OnLoop {
         }
     }
 
-    /// Returns why a server cannot be used; it sends an empty request, for which a server that admits the gateway returns 400.
+    /// Returns why a server cannot be used.
+    ///
+    /// The probe is an empty request, for which a server that admits the gateway returns 400.
     private func failure(of server: String) async -> String? {
         let result = await withCheckedContinuation { continuation in
             let head = ClientRequest.head(
