@@ -21,8 +21,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
+from cells import Fault
 from harness import Scratch, base_parser, fail, find_weed, multipart, say, seeded
-from masters import Clients, IdLog, is_leader
+from masters import Clients, IdLog, is_leader, logs, wait_until
 from named_cluster import MASTER_PORT, PATIENCE, VOLUME_PORT, Lab, NamedClient, enter_namespaces, leaves
 from skips import skip
 
@@ -71,7 +72,7 @@ class Files(Clients):
         return NamedClient(url, self.lab.tls).once("GET", path)
 
     def assign(self, master, replication="001"):
-        answer = self.request(master.url, f"/dir/assign?replication={replication}")
+        answer = self.request(master.address, f"/dir/assign?replication={replication}")
         if answer.status == 200:
             self.ids.take(answer.json()["fid"], 1, master.name)
         return answer
@@ -95,7 +96,7 @@ class Files(Clients):
 
     def store_in(self, volume, master):
         """Uploads to a given volume through each of its holders, since each has its own connections."""
-        found = self.request(master.url, f"/dir/lookup?volumeId={volume}")
+        found = self.request(master.address, f"/dir/lookup?volumeId={volume}")
         if found.status != 200:
             return f"the lookup of volume {volume} through {master.name} returns {describe(found)}"
         for holder in found.json()["locations"]:
@@ -104,7 +105,7 @@ class Files(Clients):
                 return f"an assign through {master.name} returns {describe(answer)}"
             # An assign cannot choose the volume, but its key is unique in the whole cluster.
             fid = f"{volume},{answer.json()['fid'].split(',')[1]}"
-            if reason := self.upload(holder["url"], fid, self.request(master.url, f"/dir/lookup?fileId={fid}")):
+            if reason := self.upload(holder["url"], fid, self.request(master.address, f"/dir/lookup?fileId={fid}")):
                 return reason
         return ""
 
@@ -114,8 +115,8 @@ class Files(Clients):
             self.store(rng.choice(self.masters), rng.choice(["001", "002"]))
             if self.acknowledged and rng.random() < 0.3:
                 # A read may fail while servers move, but it must never return other bytes.
-                fid, server = rng.choice(self.acknowledged), rng.choice(self.lab.volume_servers)
-                answer = self.request(server.url, f"/{fid}")
+                fid, server = rng.choice(self.acknowledged), rng.choice(self.lab.servers)
+                answer = self.request(server.address, f"/{fid}")
                 if answer.status == 200 and answer.body != self.content(fid):
                     self.faults.append(f"a read of {fid} through {server.name} returned wrong bytes")
 
@@ -154,7 +155,7 @@ class Files(Clients):
         for fid in fids:
             by_volume.setdefault(int(fid.split(",")[0]), []).append(fid)
         for volume, files in by_volume.items():
-            self.lab.wait(f"reading the replicas of volume {volume}", lambda v=volume, f=files: self.read_replicas(v, f))
+            self.lab.retry(f"reading the replicas of volume {volume}", lambda v=volume, f=files: self.read_replicas(v, f))
         if faults := self.faults + self.ids.faults:
             self.lab.fail(f"{len(faults)} faults: " + "\n".join(faults[:10]))
 
@@ -181,9 +182,9 @@ class Files(Clients):
 
 
 def add_volume_server(lab, label, name, slots=SLOTS):
-    directory, masters = lab.directory / label, ",".join(master.url for master in lab.masters)
-    words = ["volume", f"-dir={directory}", f"-master={masters}", f"-max={slots}", "-preStopSeconds=0"]
-    return lab.add(label, name, VOLUME_PORT, words, directory)
+    directory = lab.base / label
+    words = ["volume", f"-dir={directory}", lab.master_flag, f"-max={slots}", "-preStopSeconds=0"]
+    return lab.named_node(label, name, VOLUME_PORT, words, directory)
 
 
 def registered(master):
@@ -196,9 +197,9 @@ def start_cluster(lab, seed, masters=3, flags=(), small_disks=False):
     peers = ",".join(f"{name}:{MASTER_PORT}" for name in MASTERS[:masters])
     for name in MASTERS[:masters]:
         label = name.removesuffix(".test")
-        directory = lab.small_disk(label) / "state" if small_disks else lab.directory / label
+        directory = lab.small_disk(label) / "state" if small_disks else lab.base / label
         words = ["master", f"-mdir={directory}", f"-peers={peers}", "-volumeSizeLimitMB=256", "-defaultReplication=001"]
-        lab.add(label, name, MASTER_PORT, [*words, *flags], directory)
+        lab.named_node(label, name, MASTER_PORT, [*words, *flags], directory)
     for name in VOLUME_SERVERS:
         add_volume_server(lab, name.removesuffix(".test"), name)
     for node, address in zip(lab.nodes, POOL, strict=False):
@@ -206,9 +207,9 @@ def start_cluster(lab, seed, masters=3, flags=(), small_disks=False):
     for node, address in zip(lab.nodes, POOL, strict=False):
         node.start_at(address)
     leader, files = lab.leader(), Files(lab, seed)
-    lab.wait("three volume servers", lambda: "" if len(found := registered(leader)) == 3 else f"found {found}")
+    lab.retry("three volume servers", lambda: "" if len(found := registered(leader)) == 3 else f"found {found}")
     for query in ("count=3&replication=001", "count=2&replication=002"):
-        lab.wait("new volumes", lambda query=query: "" if leader.get(f"/vol/grow?{query}") else f"{query} fails")
+        lab.wait(f"new volumes with {query}", lambda query=query: leader.get(f"/vol/grow?{query}"))
     files.wait_for_writes()
     lab.wait_for_status(0)
     return files
@@ -229,8 +230,7 @@ def recreate(lab, plan):
     """Carries out a plan, and returns when the last name is right."""
     for node, ending, *_ in plan:
         {"SIGTERM": lambda node=node: node.signal(signal.SIGTERM), "SIGKILL": node.kill, "death": node.die}[ending]()
-    for node, *_ in plan:
-        lab.wait(f"the end of {node.name}", lambda node=node: "it still runs" if node.is_running() else "", pause=0.02)
+    wait_until("the end of the servers", lambda: not any(node.is_running() for node, *_ in plan), PATIENCE, lab.nodes, 0.02)
     events = []
     for node, _, address, delay, lag in plan:
         events.append((delay, lambda node=node, address=address, lag=lag: node.start_at(address, publish=lag == 0)))
@@ -271,15 +271,15 @@ def start_clone(lab, options, name):
     """Starts a server on a copy of another's directory, and checks that the original is not disturbed."""
     # A single master cannot lose its leadership on a busy machine, which would disconnect the original.
     files = start_cluster(lab, options.seed, masters=1)
-    (master,), original = lab.masters, lab.volume_servers[0]
+    (master,), original = lab.masters, lab.servers[0]
     original.terminate(PATIENCE)
-    shutil.copytree(original.directory, lab.directory / "clone")
+    shutil.copytree(original.directory, lab.base / "clone")
     original.start_at(original.host)
     files.wait_for_writes()
     lab.wait_for_status(0)
     lines, volumes = len(master.log_lines()), files.volumes(master)
     clone = add_volume_server(lab, "clone", name, SLOTS + 1).start_at(POOL[-1], publish=name != original.hostname)
-    lab.wait("the start of the clone", lambda: "" if clone.get("/status") else "it does not answer")
+    lab.wait("the start of the clone", lambda: clone.get("/status"))
 
     def watch():
         deadline = time.monotonic() + CLONE_WATCH / 2
@@ -303,9 +303,9 @@ def start_clone(lab, options, name):
 
 def wait_for_newcomer(lab, master, server, seconds):
     def obstacle():
-        return "" if (found := registered(master)).get(server.url) == SLOTS + 1 else f"the master lists {found}"
+        return "" if (found := registered(master)).get(server.address) == SLOTS + 1 else f"the master lists {found}"
 
-    say(f"  the {server.name} was registered after {lab.wait(f'the registration of the {server.name}', obstacle, seconds):.1f} s")
+    say(f"  the {server.name} was registered after {lab.retry(f'the registration of the {server.name}', obstacle, seconds):.1f} s")
 
 
 def same_name(lab, options):
@@ -317,13 +317,14 @@ def other_name(lab, options):
     """A clone under another name is rejected and reported, until the original's machine dies."""
     master, original, clone = start_clone(lab, options, CLONE)
     original.die()
+    lab.servers.remove(original)
     wait_for_newcomer(lab, master, clone, TAKEOVER_LIMIT)
 
 
 def empty_replacement(lab, options):
     """A server with an empty directory joins under the name of one whose machine has died."""
     start_cluster(lab, options.seed, masters=1)
-    dead = lab.volume_servers[0]
+    dead = lab.servers.pop(0)
     dead.die()
     replacement = add_volume_server(lab, "replacement", dead.hostname, SLOTS + 1).start_at(POOL[-1])
     wait_for_newcomer(lab, lab.masters[0], replacement, PATIENCE)
@@ -335,16 +336,16 @@ def isolated_leader(lab, options):
     files = start_cluster(lab, options.seed, flags=["-electionTimeout=2s"])
     isolated = lab.leader()
     others = [master for master in lab.masters if master is not isolated]
-    lab.network.cut([(isolated.host, server.host) for server in lab.volume_servers])
-    handover = lab.wait("another leader", lambda: "" if any(map(is_leader, others)) else f"{isolated.name} still leads",
-                        HANDOVER_LIMIT)
+    lab.network.cut([(isolated.host, server.host) for server in lab.servers])
+    handover = lab.retry("another leader", lambda: "" if any(map(is_leader, others)) else f"{isolated.name} still leads",
+                         HANDOVER_LIMIT)
     writes = files.wait_for_writes(round(HANDOVER_LIMIT - handover, 1), others)
     say(f"  another master led after {handover:.1f} s, and writes resumed {writes:.1f} s later")
     lab.network.cut([])
     files.verify(files.acknowledged)
     leader = lab.leader()
     term = leader.status()["Term"]
-    for server in lab.volume_servers:
+    for server in lab.servers:
         server.kill()
     deadline = time.monotonic() + LEADER_WATCH
     while time.monotonic() < deadline:
@@ -355,29 +356,30 @@ def isolated_leader(lab, options):
 
 def run_commands(lab, options, hang_leader):
     files = start_cluster(lab, options.seed)
-    (lab.directory / "source").write_bytes(files.content("source"))
-    code, output = lab.run("upload", "source")
-    if code != 0:
-        lab.fail(f"weed upload exits with {code} in a healthy cluster: {output}")
-    fid, leader = json.loads(output)[0]["fid"], lab.leader()
+    (lab.base / "source").write_bytes(files.content("source"))
+    fid, leader = json.loads(lab.run("upload", "source"))[0]["fid"], lab.leader()
     hung = leader if hang_leader else next(master for master in lab.masters if master is not leader)
     others = [master for master in lab.masters if master is not hung]
     hung.pause()
     # The commands are timed in a cluster that works again, so that only their own delays count.
     say(f"  writes worked {files.wait_for_writes(masters=others):.1f} s after {hung.name} was stopped")
-    faults = []
+    faults, lab.masters = [], [hung, *others]
     for command in ("status", "upload source", f"download -dir=fetched {fid}", "volume list", "raft list",
                     "backup -dir=backup", "benchmark -n=20"):
-        began = time.monotonic()
-        code, output = lab.run(*command.split(), masters=[hung, *others], seconds=COMMAND_LIMIT)
-        result = f"weed {command}: {'killed' if code is None else f'exit code {code}'} after {time.monotonic() - began:.1f} s"
+        began, process = time.monotonic(), lab.spawn(*command.split(), lab.master_flag)
+        try:
+            with lab.within(COMMAND_LIMIT):
+                output = lab.finish(process, code=None)
+        except Fault as timeout:
+            output = str(timeout)
+        result = f"weed {command}: exit code {process.returncode} after {time.monotonic() - began:.1f} s"
         say(f"  {result}")
-        if code not in ((0, 1) if command == "status" else (0,)):
+        if process.returncode not in ((0, 1) if command == "status" else (0,)):
             faults.append(f"{result}\n{output[-1000:]}".strip())
     hung.kill()
     if faults:
         lab.fail(f"{len(faults)} commands fail with a hung master first in -master:\n" + "\n".join(faults))
-    if (lab.directory / "fetched/source").read_bytes() != files.content("source"):
+    if (lab.base / "fetched/source").read_bytes() != files.content("source"):
         lab.fail("weed download wrote other bytes than were uploaded")
 
 
@@ -421,10 +423,10 @@ def kept_full(disk):
 
 def full_server(lab, options):
     """`weed server` serves reads while its master's disk is full, and recovers without a restart."""
-    disk, directory = lab.small_disk("master"), lab.directory / "server"
+    disk, directory = lab.small_disk("master"), lab.base / "server"
     words = ["server", f"-dir={directory}", f"-master.dir={disk}", "-master.volumeSizeLimitMB=64", "-volume.max=200"]
-    server, files = lab.add("server", MASTERS[0], MASTER_PORT, words, directory).start_at(POOL[0]), Files(lab, options.seed)
-    lab.wait("the first upload", lambda: files.store(server, "000"))
+    server, files = lab.named_node("server", MASTERS[0], MASTER_PORT, words, directory).start_at(POOL[0]), Files(lab, options.seed)
+    lab.retry("the first upload", lambda: files.store(server, "000"))
     (fid,) = files.acknowledged
 
     def require_running():
@@ -434,25 +436,25 @@ def full_server(lab, options):
     def write_to_log():
         require_running()
         if "Stopped" in server.status():
-            return ""
+            return True
         # Both requests append to the Raft log, which eventually needs more space.
         server.get("/dir/assign?count=100000")
         server.get("/vol/grow?count=1")
-        return "/cluster/status has no Stopped"
+        return False
 
     def read():
         require_running()
         return files.read_replicas(int(fid.split(",")[0]), [fid])
 
     with kept_full(disk):
-        say(f"  the master stopped after {lab.wait('a failed write of the master', write_to_log, pause=0.05):.1f} s")
+        say(f"  the master stopped after {wait_until('a failed write of the master', write_to_log, PATIENCE, lab.nodes, 0.05):.1f} s")
         # One read would also succeed with a server that is merely slow to exit.
         deadline = time.monotonic() + EXIT_WATCH
         while time.monotonic() < deadline:
-            lab.wait("a lookup and a read with a stopped master", read, DISK_RECOVERY_LIMIT)
+            lab.retry("a lookup and a read with a stopped master", read, DISK_RECOVERY_LIMIT)
             time.sleep(0.2)
         lab.wait_for_status(1, "is full", seconds=REPORT_LIMIT)
-    seconds = lab.wait("an upload after space was freed", lambda: files.store(server, "000"), DISK_RECOVERY_LIMIT)
+    seconds = lab.retry("an upload after space was freed", lambda: files.store(server, "000"), DISK_RECOVERY_LIMIT)
     say(f"  uploads resumed {seconds:.1f} s after space was freed")
     lab.wait_for_status(0)
     files.verify(files.acknowledged)
@@ -470,7 +472,7 @@ def full_follower(lab, options):
     """Status reports a follower's full disk before a write fails there."""
     follower = idle_follower(lab, options)
     with kept_full(follower.directory.parent):
-        say(f"  reported after {lab.wait_for_status(1, follower.url, 'is full', seconds=REPORT_LIMIT):.1f} s")
+        say(f"  reported after {lab.wait_for_status(1, follower.address, 'is full', seconds=REPORT_LIMIT):.1f} s")
     lab.wait_for_status(0)
 
 
@@ -478,7 +480,7 @@ def vanished_follower(lab, options):
     """Status reports that a follower's directory was deleted."""
     follower = idle_follower(lab, options)
     shutil.rmtree(follower.directory)
-    say(f"  reported after {lab.wait_for_status(1, follower.url, 'has vanished', seconds=REPORT_LIMIT):.1f} s")
+    say(f"  reported after {lab.wait_for_status(1, follower.address, 'has vanished', seconds=REPORT_LIMIT):.1f} s")
 
 
 # Each part gets a new cluster, so that the failure of one does not hide the result of the next.
@@ -510,9 +512,12 @@ def parse_options():
 def passes(part, lab, options, tls):
     try:
         if tls:
-            lab.secure([*MASTERS, *VOLUME_SERVERS, CLONE])
+            lab.secure(*MASTERS, *VOLUME_SERVERS, CLONE)
         part(lab, options)
         return True
+    except Fault as fault:
+        say(f"{logs(lab.nodes)}\nFAILED: {fault}")
+        return False
     except SystemExit:
         return False
     finally:

@@ -15,8 +15,10 @@ from pathlib import Path
 from typing import Any
 
 import private_network
+from cells import check
 from harness import Answer, Client, fail
-from masters import Server, is_one_cluster, logs, the_leader, wait_until
+from local_cluster import Cluster, Node
+from masters import is_one_cluster, logs, the_leader, wait_until
 
 CLONE_NEWNS = 0x20000
 MASTER_PORT, VOLUME_PORT = 9333, 8080
@@ -112,21 +114,21 @@ class NamedClient(Client):
             self.close()
 
 
-class Node(Server):
+class NamedNode(Node):
     """A server whose name and directory stay the same while its address changes."""
 
-    def __init__(self, lab: "Lab", label: str, name: str, port: int, words: list[str], directory: Path) -> None:
-        super().__init__(label, words, lab.directory / f"{label}.log", port)
-        self.lab, self.hostname, self.directory = lab, name, directory
-        self.url, self.arguments = f"{name}:{port}", words
+    def __init__(self, lab: "Lab", label: str, hostname: str, port: int, words: list[str], directory: Path) -> None:
+        super().__init__([*lab.program(f"hosts/{hostname}"), *words, f"-ip={hostname}"], directory, port)
+        # The log stays outside the directory's disk, which a test may fill.
+        self.name, self.log_path = label, lab.base / f"{label}.log"
+        self.lab, self.hostname, self.address, self.command = lab, hostname, f"{hostname}:{port}", self.words
 
-    def start_at(self, address: str, publish: bool = True) -> "Node":
+    def start_at(self, address: str, publish: bool = True) -> "NamedNode":
         self.host = address
         self.lab.network.revive(address)
         if publish:
             self.publish()
-        security = [f"-config_dir={self.lab.certs}/hosts/{self.hostname}"] if self.lab.tls else []
-        self.start([self.lab.weed, *security, *self.arguments, f"-ip={self.hostname}", f"-ip.bind={address}"])
+        self.start([*self.command, f"-ip.bind={address}"])
         return self
 
     def publish(self) -> None:
@@ -139,7 +141,7 @@ class Node(Server):
 
     def get(self, path: str, timeout: float = REQUEST_SECONDS) -> dict[str, Any]:
         """Returns the JSON of a successful GET at the server's real address, and otherwise nothing."""
-        answer = NamedClient(self.url, self.lab.tls, timeout, self.host).once("GET", path)
+        answer = NamedClient(self.address, self.lab.tls, timeout, self.host).once("GET", path)
         return answer.json() if answer.status == 200 else {}
 
     def status(self, timeout: float = REQUEST_SECONDS) -> dict[str, Any]:
@@ -149,82 +151,74 @@ class Node(Server):
         return Path(self.log_path).read_text(errors="replace").splitlines()
 
 
-class Lab:
-    """The servers, mounts and certificates of one scenario. `close` removes the servers and mounts."""
+class Lab(Cluster):
+    """A cluster of named servers, with the mounts that they need."""
 
-    def __init__(self, weed: str, directory: Path) -> None:
-        self.weed, self.directory, self.certs = weed, directory, directory / "certs"
-        self.tls: ssl.SSLContext | None = None
-        self.masters: list[Node] = []
-        self.volume_servers: list[Node] = []
-        self.cleanup = contextlib.ExitStack()
-        directory.mkdir()
-        self.network = Network(directory / "hosts")
-        (directory / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
+    def __init__(self, weed: str, base: Path) -> None:
+        super().__init__(weed, base, PATIENCE)
+        self.cleanup, self.network = contextlib.ExitStack(), Network(base / "hosts")
+        (base / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
         for name in ("hosts", "nsswitch.conf"):
-            self.mount(Path("/etc", name), "--bind", str(directory / name))
+            self.mount(Path("/etc", name), "--bind", str(base / name))
 
     def close(self) -> None:
+        super().close()
         self.cleanup.close()
-
-    @property
-    def nodes(self) -> list[Node]:
-        return self.masters + self.volume_servers
 
     def mount(self, target: Path, *arguments: str) -> None:
         subprocess.run(["mount", *arguments, target], check=True)
         self.cleanup.callback(subprocess.check_call, ["umount", "--lazy", str(target)])
 
     def small_disk(self, name: str) -> Path:
-        (path := self.directory / name).mkdir()
+        (path := self.base / name).mkdir()
         self.mount(path, "-t", "tmpfs", "-o", "size=64m", "none")
         return path
 
-    def secure(self, names: list[str]) -> None:
-        """Makes all later servers and clients use mutual TLS and tokens, as `weed certs` sets them up."""
-        subprocess.run([self.weed, "certs", f"-dir={self.certs}", "-inPlace", *names], check=True, stdout=subprocess.DEVNULL)
-        self.tls = ssl.create_default_context(cafile=self.certs / "client/ca.crt")
-        self.tls.load_cert_chain(self.certs / "client/tls.crt", self.certs / "client/tls.key")
+    def secure(self, *names: str) -> None:
+        """Makes all later servers and clients use mutual TLS and tokens, as `weed certs` sets them up for these names."""
+        self.offline("certs", "-dir=certs", "-inPlace", *names)
+        self.tls = ssl.create_default_context(cafile=self.base / "certs/client/ca.crt")
+        self.tls.load_cert_chain(self.base / "certs/client/tls.crt", self.base / "certs/client/tls.key")
 
-    def add(self, label: str, name: str, port: int, words: list[str], directory: Path) -> Node:
+    def named_node(self, label: str, hostname: str, port: int, words: list[str], directory: Path) -> NamedNode:
         directory.mkdir(exist_ok=True)
-        node = Node(self, label, name, port, words, directory)
-        (self.masters if port == MASTER_PORT else self.volume_servers).append(node)
-        self.cleanup.callback(node.kill)
+        node = NamedNode(self, label, hostname, port, words, directory)
+        (self.masters if port == MASTER_PORT else self.servers).append(node)
+        self.nodes.append(node)
         return node
 
-    def run(self, *words: str, masters: list[Node] | None = None, seconds: float = PATIENCE) -> tuple[int | None, str]:
-        """Runs a command against the masters. Returns its exit code, or None after a timeout, and its output."""
-        security = [f"-config_dir={self.certs}/client"] if self.tls else []
-        flag = "-master=" + ",".join(master.url for master in masters or self.masters)
-        try:
-            done = subprocess.run([self.weed, *security, *words, flag], cwd=self.directory, timeout=seconds,
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        except subprocess.TimeoutExpired as timeout:
-            return None, (timeout.output or b"").decode(errors="replace")
-        return done.returncode, done.stdout.decode(errors="replace")
-
     def fail(self, text: str) -> None:
+        """Ends the scenario even from within a wait, which would retry after a `Fault`."""
         # The reason comes last too, because the logs push the first line off the screen.
         fail(f"{text}\n{logs(self.nodes)}\n--- {text.splitlines()[0]}")
 
-    def wait(self, what: str, obstacle: Callable[[], str], seconds: float = PATIENCE, pause: float = 0.2) -> float:
+    @contextlib.contextmanager
+    def within(self, seconds: float) -> Iterator[None]:
+        """Limits each wait and command of the block."""
+        self.timeout = seconds
+        try:
+            yield
+        finally:
+            self.timeout = PATIENCE
+
+    def retry(self, what: str, obstacle: Callable[[], str], seconds: float = PATIENCE) -> float:
         """Returns the seconds until `obstacle` returned an empty string. A failure quotes its last result."""
+        def is_clear() -> bool:
+            check(not (reason := obstacle()), reason)
+            return True
+
         began = time.monotonic()
-        while reason := obstacle():
-            if time.monotonic() - began > seconds:
-                self.fail(f"{what}: not within {seconds} s: {reason}")
-            time.sleep(pause)
+        with self.within(seconds):
+            self.wait(what, is_clear)
         return time.monotonic() - began
 
     def wait_for_status(self, code: int, *texts: str, seconds: float = PATIENCE) -> float:
         """Waits until `weed status` exits with `code` and prints all of `texts`."""
-
         def obstacle() -> str:
-            found, output = self.run("status")
-            return "" if found == code and all(text in output for text in texts) else f"exit code {found}\n{output}"
+            output = self.run("status", code=code)
+            return "" if all(text in output for text in texts) else f"it prints:\n{output}"
 
-        return self.wait(f"weed status exits with {code}" + "".join(f", says {t!r}" for t in texts), obstacle, seconds, 0.5)
+        return self.retry(f"weed status to exit with {code}" + "".join(f" and say {text!r}" for text in texts), obstacle, seconds)
 
     def leader(self) -> Node:
         """Waits until all masters agree on a leader, and returns it."""
