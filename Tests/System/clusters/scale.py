@@ -10,7 +10,6 @@ more than 100 MB of extra memory.
 import argparse
 import asyncio
 import hashlib
-import json
 import os
 import pickle
 import random
@@ -27,26 +26,27 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
-from harness import LOOPBACK, Scratch, fail, say
+from cells import check
+from harness import LOOPBACK, Client, Scratch, fail, say
 from local_cluster import Cluster, Node
 from masters import ask, is_leader, is_one_cluster, the_leader, wait_until
-from processes import processor_seconds
+from processes import anonymous_memory, processor_seconds
 from simulated_servers import Fleet
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # Raft keeps fewer entries than this, so an empty master needs a snapshot.
 COMPACTED_ENTRIES = 13_000
-COMPARED_ROWS, TIMEOUT = 1_000_000, 1800
+COMPARED_ROWS, TIMEOUT, COMMAND_TIMEOUT = 1_000_000, 1800, 120
 LISTING_BYTES = 100_000_000
 
 
-class Trial:
+class Trial(Cluster):
     """Real masters under a fleet of simulated volume servers."""
 
     def __init__(self, options, base):
-        cluster = Cluster(BINARY, base)
-        self.options, self.base, self.problems = options, base, []
+        super().__init__(BINARY, base, COMMAND_TIMEOUT)
+        self.options, self.problems = options, []
         self.volumes = options.servers // options.copies * options.volumes
         self.replicas = self.volumes * options.copies
         self.fleet = Fleet(options.servers, options.volumes, options.copies)
@@ -54,18 +54,18 @@ class Trial:
         self.saved = base / f"servers-{options.servers}x{options.volumes}x{options.copies}.pickle"
         ports, states = pickle.loads(self.saved.read_bytes()) if self.saved.exists() else (set(), [])
         while len(ports) < options.masters:
-            ports.add(cluster.free_port())
+            ports.add(self.free_port())
         for server, volumes in zip(self.fleet.servers, states, strict=False):
             for volume, state in volumes.items():
                 server.set_state(volume, state)
         peers = ",".join(f"{LOOPBACK}:{port}" for port in sorted(ports))
-        self.masters = [cluster.node("master", port, f"-peers={peers}").start() for port in sorted(ports)]
+        self.masters = [self.node("master", port, f"-peers={peers}").start() for port in sorted(ports)]
         self.loop = asyncio.new_event_loop()
         threading.Thread(target=self.loop.run_forever, daemon=True).start()
         threading.Thread(target=self.follow_leader, daemon=True).start()
-        self.run(self.fleet.start())
+        self.simulate(self.fleet.start())
 
-    def run(self, coroutine):
+    def simulate(self, coroutine):
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop).result(TIMEOUT)
 
     def follow_leader(self):
@@ -74,22 +74,22 @@ class Trial:
             self.loop.call_soon_threadsafe(self.fleet.follow, port)
             time.sleep(0.25 if port and all(server.stream for server in self.fleet.servers) else 0.05)
 
-    @property
+    def client(self, port):
+        return Client(port, TIMEOUT)
+
     def leader(self):
+        """Returns the only leader, since a deposed one may still claim to lead."""
         return the_leader(self.masters, 120)
 
-    def wait(self, what, condition, pause=0.01):
+    def time_until(self, what, condition, pause=0.01):
+        """Polls at a fixed rate, because the growing pauses of `wait` would blur the measurements."""
         return wait_until(what, condition, TIMEOUT, self.masters, pause)
 
     def term(self):
         return max(master.status().get("Term", 0) for master in self.masters)
 
-    def fetch(self, path):
-        with OPENER.open(f"http://{LOOPBACK}:{self.leader.port}{path}", timeout=TIMEOUT) as response:
-            return response.read()
-
     def is_healthy(self):
-        report = json.loads(self.fetch("/cluster/report"))
+        report = self.ask("/cluster/report")
         return report.get("volumes") == self.volumes and all(
             trouble["effect"] == "note" or trouble["title"].startswith("Master ") for trouble in report["troubles"])
 
@@ -97,18 +97,18 @@ class Trial:
         """Whether every server has an answer, and the leader waits for no more lists."""
         if not all(server.stream and server.stream.is_answered for server in self.fleet.servers):
             return False
-        return not ask(self.leader.port, "/vol/replicas?volumeId=1", 60)[1].get("isWarmingUp", True)
+        return not ask(self.leader().port, "/vol/replicas?volumeId=1", 60)[1].get("isWarmingUp", True)
 
     def adopt(self):
         began = time.monotonic()
         if not self.saved.exists():
-            self.wait("servers connect", self.has_all_servers)
-            self.run(self.fleet.open_volumes())
-        self.wait("servers report", self.has_all_servers, 0.1)
-        self.wait("the cluster is healthy", self.is_healthy, 1)
+            self.time_until("servers connect", self.has_all_servers)
+            self.simulate(self.fleet.open_volumes())
+        self.time_until("servers report", self.has_all_servers, 0.1)
+        self.time_until("the cluster is healthy", self.is_healthy, 1)
         # A volume with one replica is healthy before it has a row.
         committed = None
-        while committed != (committed := self.leader.status()["Committed"]):
+        while committed != (committed := self.leader().status()["Committed"]):
             time.sleep(2)
         say(f"{self.replicas} replicas on {self.options.servers} servers are active after "
             f"{time.monotonic() - began:.0f} s and {self.fleet.calls['directive']} directives")
@@ -119,14 +119,15 @@ class Trial:
         """A checksum of the first million rows, with the state of each replica."""
         checksum, first = hashlib.sha256(), [0]
         while first and int(first[0]) <= COMPARED_ROWS:
-            page = self.fetch(f"/vol/replicas?from={int(first[0])}")
-            checksum.update(page)
-            first = re.findall(rb'"next":(\d+)', page[-100:])
+            page = self.request(self.leader().port, f"/vol/replicas?from={int(first[0])}")
+            check(page.status == 200, f"/vol/replicas: {page.status} {page.body[:200]}")
+            checksum.update(page.body)
+            first = re.findall(rb'"next":(\d+)', page.body[-100:])
         return checksum.hexdigest()
 
     def load(self, seconds, query=""):
         """Starts assigns from 16 connections."""
-        url = f"http://{LOOPBACK}:{self.leader.port}/dir/assign{self.query}{query}"
+        url = f"http://{self.leader().address}/dir/assign{self.query}{query}"
         return subprocess.Popen(["wrk", "-t1", "-c16", f"-d{seconds}s", "--timeout=60s", "--latency", url],
                                 stdout=subprocess.PIPE, text=True)
 
@@ -137,7 +138,7 @@ class Trial:
         survivor = next(master for master in self.masters if master.is_running())
 
         def since(what, condition):
-            self.wait(what, condition)
+            self.time_until(what, condition)
             return time.monotonic() - began
 
         sample = random.Random(1).sample(range(1, self.volumes + 1), min(20, self.volumes))
@@ -146,7 +147,7 @@ class Trial:
         elected, wrk = self.term(), self.load(TIMEOUT)
         known = since("servers report", self.has_all_servers)
         rate = assign_rate(wrk)
-        self.wait("the cluster is healthy", self.is_healthy, 1)
+        self.time_until("the cluster is healthy", self.is_healthy, 1)
         calls = self.fleet.calls - before
         say(f"{name}: lookups after {found:.2f} s, assigns after {assigned:.2f} s, all replicas known after "
             f"{known:.1f} s; meanwhile {rate}, {calls['timeout']} heartbeats timed out")
@@ -164,7 +165,7 @@ class Trial:
                           for kind in ("directive", "other", "resend") if calls[kind]]
 
     def kill_leader(self):
-        self.leader.kill()
+        self.leader().kill()
         return time.monotonic()
 
     def restart_all(self):
@@ -175,29 +176,30 @@ class Trial:
             master.start()
         return began
 
-    def weed(self, *words):
-        return subprocess.run([BINARY, *words, f"-master={LOOPBACK}:{self.leader.port}"], capture_output=True,
-                              timeout=120, check=False).returncode == 0
+    def raft(self, *words):
+        """Returns whether a `weed raft` command succeeds at the leader."""
+        self.finish(command := self.spawn("raft", *words, f"-master={self.leader().address}"), code=None)
+        return command.returncode == 0
 
     def wipe_follower(self):
         """Replaces a follower with an empty one, and returns that when it votes."""
-        while self.leader.status()["Committed"] < COMPACTED_ENTRIES:
+        while self.leader().status()["Committed"] < COMPACTED_ENTRIES:
             self.load(2, "&count=1000000").communicate()
         term, before = self.term(), self.fleet.calls.copy()
-        follower = next(master for master in self.masters if master is not self.leader)
+        follower = next(master for master in self.masters if master is not self.leader())
         node = follower.status()["Node"]
         follower.kill()
         shutil.rmtree(follower.directory)
-        self.wait("the master is removed", lambda: self.weed("raft", "remove", node), 1)
+        self.time_until("the master is removed", lambda: self.raft("remove", node), 1)
         follower.start()
-        took = self.wait("the wiped master votes", lambda: is_one_cluster(self.masters, len(self.masters)), 0.05)
+        took = self.time_until("the wiped master votes", lambda: is_one_cluster(self.masters, len(self.masters)), 0.05)
         say(f"a wiped master votes again after {took:.1f} s")
         self.expect_same("wiped master", term, before)
         return follower
 
     def transfer(self, master):
         began = time.monotonic()
-        if not self.weed("raft", "transfer", f"{LOOPBACK}:{master.port}") or self.leader is not master:
+        if not self.raft("transfer", master.address) or self.leader() is not master:
             fail(f"{master.name} did not take over\n{master.log()}")
         return began
 
@@ -206,7 +208,7 @@ class Trial:
             sizes = re.findall(r"Rss(?:Anon|File):\s+(\d+)", Path(f"/proc/{pid}/status").read_text())
             return processor_seconds(pid), *(int(size) << 10 for size in sizes)
 
-        pid, seconds = self.leader.pid, self.options.rest
+        pid, seconds = self.leader().pid, self.options.rest
         # A new leader checks every volume once, at some 25,000 a second.
         time.sleep(2 + self.volumes / 20_000)
         before = usage()[0]
@@ -217,24 +219,21 @@ class Trial:
 
     def read_listing(self, master: Node, path: str) -> tuple[int, int]:
         """Reads and discards a listing; returns its size and the peak growth of the master's anonymous memory."""
-        def anonymous() -> int:
-            return int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{master.pid}/status").read_text())[0]) << 10
-
         def sample() -> None:
             while not done.wait(0.01):
-                samples.append(anonymous())
+                samples.append(anonymous_memory(master.pid))
 
-        samples, size, done = [anonymous()], 0, threading.Event()
+        samples, size, done = [anonymous_memory(master.pid)], 0, threading.Event()
         threading.Thread(target=sample, daemon=True).start()
-        with OPENER.open(f"http://{LOOPBACK}:{master.port}{path}", timeout=TIMEOUT) as response:
+        with OPENER.open(f"http://{master.address}{path}", timeout=TIMEOUT) as response:
             while piece := response.read(1 << 20):
                 size += len(piece)
         done.set()
-        return size, max(*samples, anonymous()) - samples[0]
+        return size, max(*samples, anonymous_memory(master.pid)) - samples[0]
 
     def measure_listings(self):
         # /vol/status comes first, so that it cannot reuse memory that another listing has freed.
-        leader = self.leader
+        leader = self.leader()
         paths = ("/vol/status", "/dir/status", "/vol/replicas", "/cluster/report", "/")
         forwarded = [(master, "/vol/status") for master in self.masters if master is not leader][:1]
         for master, path in [(leader, path) for path in paths] + forwarded:
