@@ -11,7 +11,7 @@ The binary is WEED_BINARY, the seed is SEED, and SCALE multiplies the numbers of
 The script runs in mount and network namespaces of its own, which needs root or user namespaces.
 """
 
-import hashlib
+import contextlib
 import json
 import os
 import random
@@ -29,83 +29,62 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 import private_network
+from checked_files import DELETED, digest, in_parallel
 from cluster import find_original
-from harness import Client, assign, fail, say
+from harness import assign, fail, say
+from ledger import Ledger
 from local_cluster import Cluster
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WEED_")}
 MASTER = "-master=127.0.0.1:9333"
 FILES, FILE_BYTES, TREE_BYTES, KILLS = 20_000, 256 << 10, 300 << 20, 20
-TIMEOUT = 120
+TIMEOUT, COMMAND_TIMEOUT = 120, 900
+PAIRS = "&replication=001&collection=pairs"
 MARKER = "IN_PRIVATE_MOUNTS"
 
 
-def weed(*words, code=0):
-    """The output of a command, which has to exit with `code` unless that is None."""
-    run = subprocess.run([BINARY, *words], capture_output=True, text=True, check=False, env=ENVIRONMENT, timeout=900)
-    if code is not None and run.returncode != code:
-        fail(f"weed {' '.join(words)}: exit code {run.returncode}, expected {code}\n{run.stdout}{run.stderr}")
-    return run.stdout + run.stderr
-
-
-def eventually(condition, what):
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        try:
-            if found := condition():
-                return found
-        except OSError:
-            pass
-        if time.monotonic() > deadline:
-            fail(f"{what}: not within {TIMEOUT} s")
-        time.sleep(0.1)
-
-
-class Site:
-    """A cluster and its clients; leaving the block kills the servers and removes their directories."""
+class Site(Cluster):
+    """A cluster on fixed ports; leaving the block kills the servers and removes their directories."""
 
     def __init__(self, base, servers):
-        self.cluster, self.ports = Cluster(BINARY, base), [8081 + n for n in range(servers)]
-        self.local = threading.local()
+        super().__init__(BINARY, base, TIMEOUT)
+        self.masters = [self.node("master", 9333, "-peers=none").start()]
+        self.join(*(self.node("volume", 8081 + n, MASTER, "-max=40", "-sync=none") for n in range(servers)))
 
     def __enter__(self):
-        self.cluster.masters = [self.cluster.node("master", 9333, "-peers=none").start()]
-        self.cluster.join(*(self.cluster.node("volume", port, MASTER, "-max=40", "-sync=none") for port in self.ports))
         return self
 
     def __exit__(self, *_):
-        self.cluster.close()
-        for node in self.cluster.nodes:
+        self.close()
+        for node in self.nodes:
             shutil.rmtree(node.directory)
 
-    def client(self, port):
-        return self.local.__dict__.setdefault(port, Client(port, TIMEOUT))
+    def finish(self, command, code=0, says=""):
+        # A backup or a restore may take longer than any wait for the servers.
+        return Cluster(BINARY, self.base, COMMAND_TIMEOUT).finish(command, code, says)
 
-    def call(self, port, *request):
-        return self.client(port).request(*request)
 
-    def members(self, fid):
-        answer = self.call(9333, "GET", f"/dir/lookup?volumeId={fid.split(',')[0]}").json()
-        return [int(place["url"].split(":")[1]) for place in answer.get("locations", [])]
+class PatientLedger(Ledger):
+    """Repeats each change until it is acknowledged, so that a file has only one possible content."""
 
-    def change(self, method, fid, content=None):
-        """Repeats a write or a delete until it is acknowledged."""
-        headers = {"Content-Type": "application/octet-stream"}
-        eventually(
-            lambda: any(self.call(port, method, f"/{fid}", content, headers).status in (201, 202, 204) for port in self.members(fid)[:1]),
-            f"{method} {fid}",
-        )
+    def insist(self, fid, data):
+        def is_acknowledged():
+            self.change(fid, data)
+            return self.contents[fid] == {DELETED if data is None else digest(data)}
 
-    def store(self, content, query=""):
-        fid = assign(self.client(9333), query=query)[0]
-        self.change("PUT", fid, content)
+        self.cluster.wait(f"a change of {fid}", is_acknowledged)
+
+    def store(self, data, query=""):
+        with contextlib.closing(self.cluster.client(9333)) as master:
+            (fid,) = assign(master, query=query)
+        self.expect(fid, {DELETED})
+        self.insist(fid, data)
         return fid
 
 
-def digest(content):
-    return hashlib.sha256(content).digest()
+def holders(cluster, volume):
+    return [place["url"] for place in cluster.request(9333, f"/dir/lookup?volumeId={volume}").json().get("locations", [])]
 
 
 def real_files():
@@ -126,9 +105,9 @@ def real_files():
 class Load:
     """Clients that write, overwrite and delete, and an operator who vacuums and moves."""
 
-    def __init__(self, cluster, files):
-        self.cluster, self.files, self.stop = cluster, files, threading.Event()
-        self.deleted, self.counts = [], {"changes": 0, "vacuums": 0, "moves": 0}
+    def __init__(self, files):
+        self.cluster, self.files, self.stop = files.cluster, files, threading.Event()
+        self.counts = {"changes": 0, "vacuums": 0, "moves": 0}
         self.pool = ThreadPoolExecutor(2)
         self.work = [self.pool.submit(self.write), self.pool.submit(self.maintain)]
 
@@ -137,28 +116,23 @@ class Load:
         while not self.stop.wait(0.01):
             content, choice = dice.randbytes(dice.randrange(1, 20_000)), dice.random()
             if choice < 0.6 or not own:
-                own.append(self.cluster.store(content, dice.choice(["", "&replication=001&collection=pairs"])))
-                self.files[own[-1]] = digest(content)
+                own.append(self.files.store(content, dice.choice(["", PAIRS])))
             elif choice < 0.8:
-                fid = dice.choice(own)
-                self.cluster.change("PUT", fid, content)
-                self.files[fid] = digest(content)
+                self.files.insist(dice.choice(own), content)
             else:
-                self.deleted.append(own.pop(dice.randrange(len(own))))
-                self.cluster.change("DELETE", self.deleted[-1])
-                del self.files[self.deleted[-1]]
+                self.files.insist(own.pop(dice.randrange(len(own))), None)
             self.counts["changes"] += 1
 
     def maintain(self):
         dice = random.Random(SEED + 1)
         while not self.stop.wait(1):
-            volumes = self.cluster.call(9333, "GET", "/vol/replicas").json()["volumes"]
-            weed("volume", "vacuum", MASTER, "-garbage=0", str(dice.choice(volumes)["volume"]), code=None)
+            volumes = self.cluster.ask("/vol/replicas")["volumes"]
+            self.cluster.run("volume vacuum", "-garbage=0", dice.choice(volumes)["volume"], code=None)
             self.counts["vacuums"] += 1
             volume = dice.choice(volumes)
             source = next(replica["node"] for replica in volume["replicas"] if replica["role"] == "member")
-            weed("volume", "move", MASTER, f"-from={source}", str(volume["volume"]), code=None)
-            self.counts["moves"] += int(source.split(":")[1]) not in self.cluster.members(str(volume["volume"]))
+            self.cluster.run("volume move", f"-from={source}", volume["volume"], code=None)
+            self.counts["moves"] += source not in holders(self.cluster, volume["volume"])
 
     def end(self):
         self.stop.set()
@@ -168,16 +142,15 @@ class Load:
             fail(f"the load did not do everything: {self.counts}")
 
 
-def kill_backups(directory):
+def kill_backups(cluster, directory):
     """Kills KILLS running backups. Some copy slowly, and the others die in any phase."""
     dice, kills = random.Random(SEED + 2), 0
     began = time.monotonic()
-    weed("backup", MASTER, f"-dir={directory}")
+    cluster.run("backup", f"-dir={directory}")
     usual = time.monotonic() - began
     while kills < KILLS:
         flags, seconds = (["-full", "-limitMBps=10"], 2.5) if kills % 2 else ([], usual)
-        command = [BINARY, "backup", MASTER, f"-dir={directory}", *flags]
-        process = subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        process = cluster.spawn("backup", MASTER, f"-dir={directory}", *flags)
         try:
             output, _ = process.communicate(timeout=dice.uniform(0, seconds))
             if process.returncode != 0:
@@ -187,34 +160,30 @@ def kill_backups(directory):
             process.communicate()
             kills += 1
             if kills % 5 == 0:
-                weed("restore", f"-dir={directory}", "-verify")
+                cluster.offline("restore", f"-dir={directory}", "-verify")
 
 
-def fill_disk(disk, directory):
+def fill_disk(cluster, disk, directory):
     free = shutil.disk_usage(disk).free
     with (disk / "filler").open("wb") as filler:
         os.posix_fallocate(filler.fileno(), 0, free - (2 << 20))
-    output = weed("backup", MASTER, f"-dir={directory}", "-full", code=1)
-    if "No space left" not in output:
-        fail(f"the backup does not say that its disk is full:\n{output}")
-    weed("restore", f"-dir={directory}", "-verify")
+    cluster.run("backup", f"-dir={directory}", "-full", code=1, says="No space left")
+    cluster.offline("restore", f"-dir={directory}", "-verify")
     (disk / "filler").unlink()
 
 
-def compare(cluster, files, deleted):
-    def check(fid):
-        ports = cluster.members(fid)
-        if len(ports) != copies[fid.split(",")[0]]:
-            fail(f"{fid} is on {ports}")
-        for port in ports:
-            answer = cluster.call(port, "GET", f"/{fid}")
-            if (answer.status, digest(answer.body) if answer.status == 200 else None) != (200 if fid in files else 404, files.get(fid)):
-                fail(f"{fid} on {port}: status {answer.status}, {len(answer.body)} bytes")
+def compare(cluster, files):
+    """Fails unless the files' volumes have all their replicas, and each replica agrees with the ledger."""
+    copies = {row["volume"]: 2 if row["collection"] == "pairs" else 1 for row in cluster.ask("/vol/replicas")["volumes"]}
 
-    volumes = cluster.call(9333, "GET", "/vol/replicas").json()["volumes"]
-    copies = {str(volume["volume"]): 2 if volume["collection"] == "pairs" else 1 for volume in volumes}
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(check, [*files, *deleted]))
+    def check_copies():
+        for volume in {int(fid.split(",")[0]) for fid in files.contents}:
+            if len(found := holders(cluster, volume)) != copies[volume]:
+                fail(f"volume {volume} is on {found}")
+
+    check_copies()
+    files.check(cluster)
+    check_copies()
 
 
 def check(base):
@@ -223,46 +192,47 @@ def check(base):
     directory = disk / "backup"
     subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={4 * TREE_BYTES}", "none", disk], check=True)
     try:
-        files = {}
         with Site(base / "old", 3) as cluster:
+            files, before = (PatientLedger(cluster, random.Random(SEED)) for _ in range(2))
 
-            def store(number, path):
-                content = Path(path).read_bytes()
-                files[cluster.store(content, "&replication=001&collection=pairs" if number % 3 == 0 else "")] = digest(content)
+            def store(numbered):
+                content = Path(numbered[1]).read_bytes()
+                files.store(content, PAIRS if numbered[0] % 3 == 0 else "")
                 return len(content)
 
-            with ThreadPoolExecutor(4) as pool:
-                say(f"stored {FILES} files, {sum(pool.map(store, range(FILES), real_files())) >> 20} MiB")
+            say(f"stored {FILES} files, {sum(in_parallel(store, enumerate(real_files()))) >> 20} MiB")
             large = base / "large"
             large.write_bytes(random.Random(SEED).randbytes(9 << 20))
-            files[json.loads(weed("upload", MASTER, "-maxMB=1", str(large)))[0]["fid"]] = digest(large.read_bytes())
-            before = dict(files)
-            load = Load(cluster, files)
+            files.expect(json.loads(cluster.run("upload", "-maxMB=1", large))[0]["fid"], {digest(large.read_bytes())})
+            for fid, contents in files.contents.items():
+                before.expect(fid, contents)
+            load = Load(files)
             try:
-                weed("backup", MASTER, f"-dir={directory}", "-generations=2")
-                kill_backups(directory)
+                cluster.run("backup", f"-dir={directory}", "-generations=2")
+                kill_backups(cluster, directory)
                 say(f"killed the backup {KILLS} times")
-                fill_disk(disk, directory)
+                fill_disk(cluster, disk, directory)
                 say("filled its disk")
-                weed("backup", MASTER, f"-dir={directory}")
-                eventually(lambda: all(load.counts.values()), "a vacuum and a move")
+                cluster.run("backup", f"-dir={directory}")
+                cluster.wait("a vacuum and a move", lambda: all(load.counts.values()))
             finally:
                 load.end()
             say(f"meanwhile: {load.counts}")
-            loaded = json.loads(weed("restore", f"-dir={directory}", "-list", "-o=json"))[-1]["generation"]
-            weed("backup", MASTER, f"-dir={directory}")
+            loaded = json.loads(cluster.offline("restore", f"-dir={directory}", "-list", "-o=json"))[-1]["generation"]
+            cluster.run("backup", f"-dir={directory}")
         with Site(base / "new", 3) as cluster:
-            weed("restore", MASTER, f"-dir={directory}")
-            compare(cluster, files, load.deleted)
-            say(f"restored the last generation: {len(files)} files are equal, {len(load.deleted)} stay deleted")
-            fresh = cluster.store(b"new", "&collection=fresh")
-            numbers = [(int(fid.split(",")[0]), int(fid.split(",")[1][:-8], 16)) for fid in [fresh, *files, *load.deleted]]
+            cluster.run("restore", f"-dir={directory}")
+            compare(cluster, files)
+            live = len(files.live())
+            say(f"restored the last generation: {live} files are equal, {len(files.contents) - live} stay deleted")
+            fresh = PatientLedger(cluster, files.random).store(b"new", "&collection=fresh")
+            numbers = [(int(fid.split(",")[0]), int(fid.split(",")[1][:-8], 16)) for fid in [fresh, *files.contents]]
             if not all(numbers[0][0] > volume and numbers[0][1] > key for volume, key in numbers[1:]):
                 fail(f"{fresh} is not above every id of the old cluster")
         with Site(base / "new", 2) as cluster:
-            weed("restore", MASTER, f"-dir={directory}", f"-generation={loaded}")
-            compare(cluster, before, [])
-            say(f"restored generation {loaded}, made under load: the {len(before)} files from before it are equal")
+            cluster.run("restore", f"-dir={directory}", f"-generation={loaded}")
+            compare(cluster, before)
+            say(f"restored generation {loaded}, made under load: the {len(before.contents)} files from before it are equal")
     finally:
         subprocess.run(["umount", "-l", disk], check=False)
 
@@ -277,7 +247,7 @@ def cost(binary, directory, *flags):
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir()
     command = [binary, "backup", MASTER, f"-dir={directory}", *flags]
-    process = subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd=directory)
+    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd=directory)
     # the kernel's figure at exit includes the memory of this script, which the child had before exec
     peak = 0
     while (ended := os.wait4(process.pid, os.WNOHANG))[0] == 0:
@@ -296,12 +266,12 @@ def measure(base, peer):
     with Site(base / "cluster", 1) as cluster:
 
         def fill(collection, count, size):
-            weed("benchmark", MASTER, f"-collection={collection}", f"-n={count}", f"-size={size}", "-c=64", "-read=false")
+            cluster.run("benchmark", f"-collection={collection}", f"-n={count}", f"-size={size}", "-c=64", "-read=false")
 
         # about the same bytes each, so that only the number of files can change the memory
         cases = [(int(100_000 * scale), 3000), (int(1_000_000 * scale), 256), (int(300 * scale), 1 << 20)]
         for volume, (count, size) in enumerate(cases, 1):
-            weed("volume", "grow", MASTER, f"-collection=c{volume}", "-count=1")
+            cluster.run("volume grow", f"-collection=c{volume}", "-count=1")
             fill(f"c{volume}", count, size)
             flags = [f"-volumeId={volume}", f"-collection=c{volume}"]
             theirs, ours = (min(cost(binary, directory, *flags) for _ in range(2)) for binary in (peer, BINARY))
@@ -309,11 +279,11 @@ def measure(base, peer):
             memory.append(ours[1])
             if ours[0] > theirs[0]:
                 missed.append(f"processor time for {count} files")
-            data = base / f"cluster/volume-{cluster.ports[0]}/c{volume}_{volume}.dat"
+            data = cluster.servers[0].directory / f"c{volume}_{volume}.dat"
             before = (directory / data.name).stat().st_size
             fill(f"c{volume}", max(count // 100, 1), size)
             sent = loopback_bytes()
-            weed("backup", MASTER, f"-dir={directory}", *flags)
+            cluster.run("backup", f"-dir={directory}", *flags)
             sent, changed = loopback_bytes() - sent, (directory / data.name).stat().st_size - before
             say(f"incremental, 1 % more: {sent} bytes on the network for {changed} appended, ratio {sent / changed:.3f}")
             if sent > 1.1 * changed:
@@ -337,7 +307,10 @@ def main():
     if not private_network.enter():
         sys.exit("backup: cannot create a network namespace")
     base = Path(tempfile.mkdtemp(prefix="weed-backup-"))
-    ENVIRONMENT["TMPDIR"] = str(base)
+    # The commands would take these variables as flags.
+    for name in [name for name in os.environ if name.startswith("WEED_")]:
+        del os.environ[name]
+    os.environ["TMPDIR"] = str(base)
     say(f"seed {SEED}; the servers' log stays in {base} after a failure")
     if sys.argv[1:]:
         measure(base, os.environ["PEER"])

@@ -4,7 +4,9 @@
 No service manager takes part. The binary is WEED_BINARY.
 """
 
+import contextlib
 import os
+import random
 import re
 import shlex
 import shutil
@@ -22,7 +24,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 import skips
 import unit_filter
-from harness import Client, Server, assign, multipart
+from checked_files import Files
+from local_cluster import Cluster
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
 SERVICE = ROOT / "deploy/weed-backup.service"
@@ -31,25 +34,11 @@ NOBODY = 65534
 
 class Unattended(unittest.TestCase):
     def setUp(self):
-        self.base = Path(tempfile.mkdtemp(prefix="weed-backup-"))
-        self.addCleanup(shutil.rmtree, self.base)
-        self.start()
-        self.store(b"content")
-
-    def start(self, *flags):
-        self.server = Server(BINARY, str(self.base / "data"), list(flags), {}, max_volumes=30)
-        self.addCleanup(self.server.kill)
-        self.server.start()
-        self.master = f"-master=127.0.0.1:{self.server.master_port}"
-
-    def store(self, data):
-        master, volume = Client(self.server.master_port), Client(self.server.volume_port, timeout=120)
-        self.assertEqual(volume.request("POST", "/" + assign(master)[0], *multipart(data, "a.bin")).status, 201)
-        master.close()
-        volume.close()
-
-    def weed(self, *words):
-        return subprocess.run([BINARY, *words, self.master], cwd=self.base, capture_output=True, text=True, timeout=120, check=False)
+        self.base = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="weed-backup-")))
+        self.cluster = self.enterContext(contextlib.closing(Cluster(BINARY, self.base, timeout=120)))
+        self.cluster.start(1)
+        self.files = Files(self.cluster, random.Random(1))
+        self.files.add("", b"content")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "needs systemd-analyze")
     def test_the_units_make_a_backup_and_the_metrics_of_the_alerts(self):
@@ -60,14 +49,14 @@ class Unattended(unittest.TestCase):
         self.assertNotIn("weed-backup", verified.stderr)
 
         variables = dict(re.findall(r"^Environment=(\w+)=(.*)$", text, re.MULTILINE))
-        variables["WEED_MASTER"] = self.master.partition("=")[2]
+        variables["WEED_MASTER"] = self.cluster.masters[0].address
         # Filters belong to a thread.
         with ThreadPoolExecutor(1) as thread:
             thread.submit(unit_filter.apply, SERVICE).result()
             for line in re.findall(r"^ExecStart(?:Pre)?=(.*)$", text, re.MULTILINE):
                 command = shlex.split(line.replace("${WEED_DIR}", variables["WEED_DIR"]))
                 thread.submit(subprocess.run, command, env=variables, capture_output=True, check=True).result()
-        self.assertEqual(self.weed("restore", "-verify", "-dir=" + variables["WEED_DIR"]).returncode, 0)
+        self.cluster.run("restore", "-verify", "-dir=" + variables["WEED_DIR"])
         metrics = Path(variables["WEED_METRICSFILE"]).read_text()
         for name in re.findall(r"weed_backup_\w+", (ROOT / "deploy/alerts.yml").read_text()):
             self.assertRegex(metrics, rf"(?m)^{name}\{{.*\}} [1-9]\d*$")
@@ -77,17 +66,17 @@ class Unattended(unittest.TestCase):
         self.base.chmod(0o755)
         (self.base / "backup").mkdir()
         os.chown(self.base / "backup", NOBODY, NOBODY)
-        self.assertEqual(self.weed("backup", "-dir=backup").returncode, 0)
+        self.cluster.run("backup", "-dir=backup")
         self.assertEqual({path.stat().st_uid for path in (self.base / "backup").rglob("*")}, {NOBODY})
 
     def test_a_killed_export_leaves_nothing(self):
-        self.store(os.urandom(40 << 20))
+        self.files.add("", os.urandom(40 << 20))
         scratch = self.base / "scratch"
         scratch.mkdir()
         for number in [signal.SIGINT, signal.SIGTERM, signal.SIGKILL]:
             before = set(self.base.iterdir())
             export = subprocess.Popen(
-                [BINARY, "export", self.master, "-o=all.tar"], cwd=self.base, env={"TMPDIR": str(scratch)},
+                [BINARY, "export", self.cluster.master_flag, "-o=all.tar"], cwd=self.base, env={"TMPDIR": str(scratch)},
                 preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))  # noqa: PLW1509
             while export.poll() is None and int(re.search(r"wchar: (\d+)", Path(f"/proc/{export.pid}/io").read_text())[1]) < 1 << 20:
                 time.sleep(0.001)
@@ -98,17 +87,17 @@ class Unattended(unittest.TestCase):
                 self.assertEqual(list(scratch.iterdir()), [])
 
     def test_a_refusal_is_not_taken_for_an_older_master(self):
-        self.server.kill()
-        master = subprocess.Popen(
-            [BINARY, "master", "-ip=127.0.0.1", f"-port={self.server.master_port}", f"-mdir={self.base / 'data'}", "-disableHttp"],
-            stderr=subprocess.DEVNULL)
-        self.addCleanup(master.wait)
-        self.addCleanup(master.kill)
-        deadline = time.monotonic() + 60
-        while "-disableHttp" not in self.weed("volume", "jobs").stderr:
-            self.assertLess(time.monotonic(), deadline)
+        def weed(*words):
+            # The cluster's commands mix both streams, and the reason belongs on standard error.
+            return subprocess.run([BINARY, *words, self.cluster.master_flag], cwd=self.base, capture_output=True, text=True, timeout=120, check=False)
+
+        self.cluster.close()
+        self.cluster.servers, self.cluster.timeout = [], 60
+        (master,) = self.cluster.masters
+        master.start([*master.words, "-disableHttp"])
+        self.cluster.wait("a refusal", lambda: "-disableHttp" in weed("volume", "jobs").stderr)
         for words in [["backup", "-dir=backup"], ["volume", "verify", "-all"], ["export", "-o=all.tar"], ["volume", "list"]]:
-            result = self.weed(*words)
+            result = weed(*words)
             self.assertEqual(result.returncode, 1, f"{words}: {result.stdout}{result.stderr}")
             self.assertIn("cannot be reached", result.stderr)
 

@@ -5,29 +5,22 @@ The binary is $WEED_BINARY.
 """
 import contextlib
 import gzip
-import http.client
 import json
 import os
 import random
-import socket
 import subprocess
+import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
-WEED = os.environ.get("WEED_BINARY", str(Path(__file__).resolve().parents[3] / ".build/debug/weed"))
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from search_path import ROOT
+from local_cluster import Cluster, Node
+
+WEED = os.environ.get("WEED_BINARY", str(ROOT / ".build/debug/weed"))
 BY_ID = "-fileNameFormat={{.Key}}"
-
-
-def request(port, method, path, body=None, headers=None):
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
-        connection.request(method, path, body, headers or {})
-        response = connection.getresponse()
-        data = response.read()
-    if response.status >= 300:
-        raise OSError(f"{method} {path}: {response.status} {data!r}")
-    return data
 
 
 def tree(directory):
@@ -40,37 +33,31 @@ class Export(unittest.TestCase):
         self.data, self.scratch = self.root / "data", self.root / "scratch"
         self.scratch.mkdir()
         self.random = random.Random(1)
-        with contextlib.ExitStack() as stack:
-            self.ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(4)]
-        self.dir, self.master = f"-dir={self.data}", f"-master=127.0.0.1:{self.ports[0]}"
+        self.cluster = self.enterContext(contextlib.closing(Cluster(WEED, self.root, timeout=60)))
+        master_port, self.port = self.cluster.free_port(), self.cluster.free_port()
+        self.dir = f"-dir={self.data}"
+        self.server = Node([WEED, "server", "-ip=127.0.0.1", self.dir, "-volume.max=20", "-volume.preStopSeconds=0",
+                            f"-master.port={master_port}", f"-volume.port={self.port}"], self.data, master_port)
+        # The one process is both the master and the volume server.
+        self.cluster.nodes = self.cluster.masters = self.cluster.servers = [self.server]
+        self.master = self.cluster.master_flag
         self.start()
 
     def tearDown(self):
         self.assertEqual(list(self.scratch.iterdir()), [])
 
     def start(self):
-        names = ["master.port", "volume.port", "master.port.grpc", "volume.port.grpc"]
-        with open(self.root / "log", "ab") as log:
-            self.server = subprocess.Popen(
-                [WEED, "server", "-ip=127.0.0.1", self.dir, "-volume.max=20", "-volume.preStopSeconds=0",
-                 *(f"-{name}={port}" for name, port in zip(names, self.ports, strict=True))],
-                stdout=log, stderr=log, cwd=self.root)
-        self.addCleanup(self.server.wait)
-        self.addCleanup(self.server.kill)
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                self.first = json.loads(request(self.ports[0], "GET", "/dir/assign?count=1000"))["fid"]
-                self.volume, self.count = self.first.split(",")[0], 0
-                return
-            except OSError:
-                if self.server.poll() is not None or time.monotonic() > deadline:
-                    self.fail((self.root / "log").read_text())
-                time.sleep(0.05)
+        self.server.start()
+        self.first = self.cluster.wait("a file id", lambda: self.cluster.ask("/dir/assign?count=1000"))["fid"]
+        self.volume, self.count = self.first.split(",")[0], 0
 
     def stop(self):
-        self.server.terminate()
-        self.assertEqual(self.server.wait(60), 0)
+        self.assertEqual(self.server.terminate(60), 0)
+
+    def request(self, method, path, body=None, headers=None):
+        answer = self.cluster.request(self.port, path, method, body, **headers or {})
+        self.assertLess(answer.status, 300, f"{method} {path}: {answer.body[:400]}")
+        return answer.body
 
     def upload(self, body, name=b"a.jpg", mime=b"image/jpeg", fid=None):
         """Stores a file; all of one start are in one volume."""
@@ -78,8 +65,8 @@ class Export(unittest.TestCase):
             key = int(self.first.split(",")[1][:-8], 16) + self.count
             fid, self.count = f"{self.volume},{key:02x}{self.first[-8:]}", self.count + 1
         head = b'--X\r\nContent-Disposition: form-data; name="file"; filename="%s"\r\nContent-Type: %s\r\n\r\n'
-        request(self.ports[1], "POST", f"/{fid}", head % (name, mime) + body + b"\r\n--X--\r\n",
-                {"Content-Type": "multipart/form-data; boundary=X"})
+        self.request("POST", f"/{fid}", head % (name, mime) + body + b"\r\n--X--\r\n",
+                     {"Content-Type": "multipart/form-data; boundary=X"})
         return fid
 
     def fill(self, count):
@@ -116,7 +103,7 @@ class Export(unittest.TestCase):
     def test_every_kind_of_file_online_and_offline(self):
         files = self.fill(5)
         gone, replaced = list(files)[:2]
-        request(self.ports[1], "DELETE", f"/{gone}")
+        self.request("DELETE", f"/{gone}")
         del files[gone]
         files[self.upload(b"new", fid=replaced)] = b"new"
         files[self.upload(b"")] = b""
@@ -147,8 +134,8 @@ class Export(unittest.TestCase):
         fid = json.loads(self.weed("upload", self.master, "-maxMB=1", "big.txt"))[0]["fid"]
         for source, tar in (self.master, False), (self.dir, False), (self.dir, True):
             self.assertEqual(self.exported(source, BY_ID, tar=tar)[fid], body)
-        chunk = json.loads(request(self.ports[1], "GET", f"/{fid}?cm=false"))["chunks"][1]["fid"]
-        request(self.ports[1], "DELETE", f"/{chunk}")
+        chunk = json.loads(self.request("GET", f"/{fid}?cm=false"))["chunks"][1]["fid"]
+        self.request("DELETE", f"/{chunk}")
         for source in self.master, self.dir:
             files = self.exported(source, BY_ID, code=1)
             self.assertIn(f"{fid} not exported", self.errors)
@@ -187,7 +174,7 @@ class Export(unittest.TestCase):
             self.assertIn("No space left", self.errors)
             self.weed("export", self.dir, stdout=full, code=1)
         self.weed("export", self.dir, "-o=missing/a.tar", code=1)
-        self.weed("export", self.dir, "-o=log/", code=1)
+        self.weed("export", self.dir, "-o=data.log/", code=1)
         self.weed("export", self.dir, "-o=a.tar.gz", code=2)
 
     def test_damage_costs_only_the_damaged_files(self):
@@ -214,7 +201,7 @@ class Export(unittest.TestCase):
     def test_fix(self):
         files = self.fill(4)
         gone = next(iter(files))
-        request(self.ports[1], "DELETE", f"/{gone}")
+        self.request("DELETE", f"/{gone}")
         del files[gone]
         files.update(self.fill(2))
         self.weed("fix", self.data, code=78)
@@ -242,7 +229,7 @@ class Export(unittest.TestCase):
         self.assertIn("may be back", self.errors)
         self.start()
         for fid, body in files.items():
-            self.assertEqual(request(self.ports[1], "GET", f"/{fid}"), body)
+            self.assertEqual(self.request("GET", f"/{fid}"), body)
 
 
 if __name__ == "__main__":
