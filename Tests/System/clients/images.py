@@ -2,6 +2,7 @@
 """Resizes images with real servers and the real libvips. The binary is WEED_BINARY."""
 
 import base64
+import contextlib
 import gzip
 import hashlib
 import hmac
@@ -30,7 +31,8 @@ import processes
 import profiles
 import skips
 import unit_filter
-from harness import Client, Server, assign, free_ports, multipart
+from harness import Server, assign, multipart
+from local_cluster import Cluster
 from pictures import ORIENTATION, blank_png, describe, encode, oriented, quarters
 from PIL import Image, ImageCms
 
@@ -40,14 +42,6 @@ SRGB = ImageCms.ImageCmsProfile(ImageCms.createProfile("sRGB")).tobytes()
 NOISE = Image.frombytes("RGB", (1500, 1000), os.urandom(4_500_000))
 
 
-def eventually(condition):
-    deadline = time.monotonic() + 60
-    while not (found := condition()):
-        assert time.monotonic() < deadline, "not within 60 s"
-        time.sleep(0.01)
-    return found
-
-
 class ServerTest(unittest.TestCase):
     """The tests of a class share one `weed server` with one worker."""
 
@@ -55,11 +49,11 @@ class ServerTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.base = tempfile.mkdtemp(prefix="weed-images-")
-        cls.addClassCleanup(shutil.rmtree, cls.base)
-        cls.metrics_port = free_ports()[0]
+        cls.base = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="weed-images-")))
+        cls.cluster = cls.enterClassContext(contextlib.closing(Cluster(BINARY, cls.base, timeout=60)))
+        cls.metrics_port = cls.cluster.free_port()
         flags = ["-volume.images.workers=1", f"-metricsPort={cls.metrics_port}", *cls.flags]
-        cls.server = Server(BINARY, cls.base + "/data", flags, cls.environment, max_volumes=30)
+        cls.server = Server(BINARY, f"{cls.base}/data", flags, cls.environment, max_volumes=30)
         cls.addClassCleanup(cls.server.kill)
         cls.start()
 
@@ -68,17 +62,13 @@ class ServerTest(unittest.TestCase):
         cls.server.start()
 
     def request(self, method, path, body=None, headers=None, port=None):
-        client = Client(port or self.server.volume_port, timeout=120)
-        try:
-            return client.request(method, "/" + path, body, headers)
-        finally:
-            client.close()
+        return self.cluster.request(port or self.server.volume_port, "/" + path, method, body, **headers or {})
 
     def get(self, path, port=None, **headers):
         return self.request("GET", path, None, {name.replace("_", "-"): value for name, value in headers.items()}, port)
 
     def assign(self, query=""):
-        client = Client(self.server.master_port)
+        client = self.cluster.client(self.server.master_port)
         self.addCleanup(client.close)
         return assign(client, query=query)[0]
 
@@ -105,7 +95,7 @@ class ServerTest(unittest.TestCase):
 
     def worker(self):
         self.expect(self.store("a.png", PNG) + "?width=32", "PNG 32x24 rgbw")
-        return eventually(lambda: len(found := processes.children(self.server.process.pid)) == 1 and found[0])
+        return self.cluster.wait("one worker", lambda: len(found := processes.children(self.server.process.pid)) == 1 and found[0])
 
 
 class Resizing(ServerTest):
@@ -256,7 +246,11 @@ class Containment(ServerTest):
         fid, before = self.store("a.png", data), processes.processor_seconds(worker)
         with ThreadPoolExecutor() as threads:
             pending = threads.submit(self.expect, fid + "?width=200", data)
-            eventually(lambda: processes.processor_seconds(worker) > before + 0.03)
+            deadline = time.monotonic() + 60
+            # The growing pauses of the cluster's wait could outlast the work.
+            while processes.processor_seconds(worker) <= before + 0.03:
+                self.assertLess(time.monotonic(), deadline)
+                time.sleep(0.01)
             os.kill(worker, number)
             self.expect(fid, data)
             self.assertEqual(pending.result().headers["cache-control"], "no-store")
@@ -276,7 +270,7 @@ class Containment(ServerTest):
         os.kill(worker, signal.SIGSTOP)
         self.server.kill()
         self.server.start()
-        eventually(lambda: not os.path.exists(f"/proc/{worker}") or processes.stat(worker)[0] == "Z")
+        self.cluster.wait("the end of the worker", lambda: not os.path.exists(f"/proc/{worker}") or processes.stat(worker)[0] == "Z")
 
 
 class SeveralServers(ServerTest):
@@ -287,16 +281,13 @@ class SeveralServers(ServerTest):
     @classmethod
     def start(cls):
         cls.server.start()
-        cls.proxy, cls.redirect = free_ports()
+        cls.proxy, cls.redirect = cls.cluster.free_port(), cls.cluster.free_port()
         for port, flags in (cls.proxy, ["-rack=b"]), (cls.redirect, ["-readMode=redirect", "-disk=other"]):
-            process = subprocess.Popen(
-                [BINARY, "volume", "-ip=127.0.0.1", f"-port={port}", f"-dir={cls.base}/{port}",
-                 f"-mserver=127.0.0.1:{cls.server.master_port}", *flags], stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-            cls.addClassCleanup(process.wait)
-            cls.addClassCleanup(process.kill)
+            cls.cluster.node("volume", port, f"-mserver=127.0.0.1:{cls.server.master_port}", *flags).start()
 
     def setUp(self):
-        eventually(lambda: all(str(port).encode() in self.get("dir/status", self.server.master_port).body for port in [self.proxy, self.redirect]))
+        self.cluster.wait("both volume servers", lambda: all(
+            str(port).encode() in self.get("dir/status", self.server.master_port).body for port in [self.proxy, self.redirect]))
 
     def test_parameters_survive_proxies_and_redirects(self):
         path = self.store("a.png", PNG, self.assign("&rack=a")) + ".jpg?width=40"
@@ -335,7 +326,7 @@ class SeveralServers(ServerTest):
         with socket.create_connection(("127.0.0.1", self.server.volume_port), timeout=60) as first:
             first.sendall(head.encode() + data)
             first.shutdown(socket.SHUT_WR)
-            eventually(lambda: self.metric('weed_image_tasks{state="running"}') == 1)
+            self.cluster.wait("a running task", lambda: self.metric('weed_image_tasks{state="running"}') == 1)
             self.store("a.txt", b"newer", fid)
             time.sleep(1.1)
             os.kill(worker, signal.SIGCONT)
@@ -362,7 +353,7 @@ class WithoutLibrary(ServerTest):
     def start(cls):
         if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
             raise unittest.SkipTest("no mount namespace")
-        script = Path(cls.base, "without-libvips")
+        script = cls.base / "without-libvips"
         hide = 'for file in /usr/lib/*/libvips.so.42; do mount --bind /dev/null "$file"; done; exec "$0" "$@"'
         script.write_text(f"#!/bin/sh\nexec unshare -rm sh -c '{hide}' '{BINARY}' \"$@\"\n")
         script.chmod(0o755)
