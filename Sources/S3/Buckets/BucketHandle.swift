@@ -42,6 +42,7 @@ package final class BucketHandle: Sendable {
     ///
     /// Each round tries the known servers, and then asks the leader whether the volume has moved.
     /// A change with an unknown outcome ends the call at once, because a second attempt could apply it twice.
+    /// Only the swap of a record with itself is repeated.
     @discardableResult
     func call(_ operation: HostRequest.Operation, data: VolumeID? = nil) async throws(BucketError)
         -> HostReply
@@ -57,6 +58,7 @@ package final class BucketHandle: Sendable {
                     if data == nil { tiedVolume.withLock { $0 = place.volume } }
                     return reply
                 } catch {
+                    // These errors guarantee that no name has changed, so the next server may be asked.
                     guard [.unavailable, .failed, .full].contains(error.kind) else { throw error }
                     errors.append(BucketError(error.kind, "\(server): \(error)"))
                 }
@@ -83,6 +85,7 @@ package final class BucketHandle: Sendable {
         async throws(BucketError) -> HostReply
     {
         // The clock is read just before a record leaves, so that no retry can outlast a sweep's wait.
+        // Only `extents` can be new; a part's `replaced` ones are in the record that it replaces.
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
         do {
             return try await environment.send(
@@ -108,6 +111,7 @@ package final class BucketHandle: Sendable {
     private func place(of subject: BucketCache.Subject) async throws(BucketError)
         -> BucketCache.Place
     {
+        // Another request may have cached a later bucket of this name, which a tied one must not use.
         guard let (place, isDue) = cache.place(of: subject, now: environment.now),
             subject != .names(name) || id == 0 || id == place.volume
         else { return try await lookUp(subject, isPatient: true) }
@@ -120,6 +124,7 @@ package final class BucketHandle: Sendable {
         async throws(BucketError)
         -> BucketCache.Place
     {
+        // The leader denies the bucket if the name now has another volume than `id`, unless that is 0.
         var request = LeaderRequest(.find, name, volume: id)
         if case .data(let volume) = subject { request = LeaderRequest(.locate, volume: volume) }
         do {

@@ -14,7 +14,7 @@ struct Records {
         try await bucket.call(.read(key)).records.first
     }
 
-    /// Replaces exactly `old`, or returns `false` without any effect.
+    /// Replaces exactly `old`, or returns `false` and leaves the record as it is.
     ///
     /// Swapping a record with itself changes nothing, but proves that all members have it.
     @discardableResult

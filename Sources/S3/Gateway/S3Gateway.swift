@@ -40,8 +40,10 @@ package final class S3Gateway: RequestHandler {
         shared.images?.write(to: &text, prefix: "weed_s3_image")
     }
 
-    /// Serves one request on its event loop; every outcome, also a refusal, gets CORS headers and is counted.
+    /// Serves one request on its event loop; every outcome, also a refusal, is counted.
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
+        // The stream takes a body that has come with the head, which is possible only during this call.
+        // `OnLoop` lets the task have it, because both run on the same thread.
         let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
         exchange.loop.spawn { [self] in
             let start = ContinuousClock.now
@@ -152,6 +154,7 @@ package final class S3Gateway: RequestHandler {
     /// Passes an authorized call to its handler, which is created only when it is needed.
     private func perform(_ operation: Operation, _ context: CallContext) async throws -> S3Response
     {
+        // ``Operation`` allows no other call without a bucket.
         guard let bucket = context.call.bucket.map(context.bucket) else {
             return try await BucketCalls.listAll(context)
         }
@@ -162,6 +165,8 @@ package final class S3Gateway: RequestHandler {
         }
         var uploads: UploadCalls { UploadCalls(context: context, object: objects.object) }
         var settings: SettingCalls { SettingCalls(context: context, bucket: bucket) }
+        // Any call can carry a canned ACL, which must agree with the bucket's policy. Reading that may
+        // take a request, so this is no part of the check of features.
         if let acl = context.call["x-amz-acl"], !acl.isEmpty {
             try await settings.require(acl: acl)
         }

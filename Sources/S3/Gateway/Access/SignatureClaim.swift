@@ -14,14 +14,16 @@ struct SignatureClaim {
     private(set) var signedHeaders: [UInt8] = []
     private(set) var signature: [UInt8] = []
     private(set) var time = ""
-    /// The seconds for which a URL is valid; `nil` for a header.
+    /// The seconds for which a URL is valid; `nil` for a header, and empty for a form.
     private var lifetime: String?
-    /// What the signature says of the body if no header does.
+    /// What the signature says of the body if no header does; with `nil`, that header is required.
     private(set) var defaultPayload: String?
 
     var isPresigned: Bool { lifetime != nil }
 
     /// Reads the parameters of a URL, or the fields of a form.
+    ///
+    /// A form's policy has its own expiration, so ``FormPolicy`` uses only the signer and the signature.
     init?(parameters: (String) -> String?) throws {
         guard let algorithm = parameters("X-Amz-Algorithm") else { return nil }
         guard algorithm == SigningKey.algorithm else { throw Self.unsupported }
@@ -42,6 +44,7 @@ struct SignatureClaim {
         var start = 0
         for end in 0...bytes.count
         where end == bytes.count || bytes[end] == UInt8(ascii: ",") || bytes[end].isBlank {
+            // `matches` ignores the case of the header's letters.
             func value(after name: StaticString) -> [UInt8]? {
                 let first = start + name.utf8CodeUnitCount
                 return first <= end && matches(bytes.span, start..<first, name)

@@ -16,8 +16,9 @@ final class BodyStream: BodySink, RawBody {
 
     let exchange: Exchange
     private var pieces: ArraySlice<ByteBuffer> = []
+    /// The unread bytes, which decide about pausing while more can arrive.
     private var buffered = 0
-    /// Whether the body has been asked for; a request that is refused before never has it sent.
+    /// Whether the body has been asked for; until then, a client that expects `100 Continue` sends none.
     private var hasBegun = false
     private var isPaused = false
     /// How the body has ended, once it has.
@@ -48,7 +49,7 @@ final class BodyStream: BodySink, RawBody {
                 exchange.resumeReading()
             } else {
                 await withCheckedContinuation {
-                    // The loop may have had a turn since the check.
+                    // Entering this call can suspend the task, and so give the connection a turn.
                     if pieces.isEmpty, outcome == nil { waiter = $0 } else { $0.resume() }
                 }
             }
@@ -76,6 +77,7 @@ final class BodyStream: BodySink, RawBody {
 
     func end() {
         outcome = .success(())
+        // No more of this body can arrive, so nothing is left to hold back.
         release()
         waiter.take()?.resume()
     }

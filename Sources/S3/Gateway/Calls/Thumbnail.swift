@@ -11,12 +11,15 @@ enum Thumbnail {
     /// The image, with a record that describes it in place of the object's.
     case made(NameRecord, ByteBuffer)
     /// The object is no image, needs no change, or cannot be changed.
+    ///
+    /// With `isTemporary`, a later attempt may succeed, so caches must not keep the response.
     case asStored(isTemporary: Bool)
 
     init(
         of record: NameRecord, in bucket: BucketHandle, _ resize: Resize, _ images: ImageProcessor,
         for caller: ImageCaller, on loop: Loop
     ) async throws {
+        // A read returns at most one chunk, and the image worker then asks for the rest of its range.
         @Sendable func read(_ range: Range<UInt64>) async throws -> ByteBuffer {
             try await ObjectReader(range, of: record, in: bucket).next() ?? ByteBuffer()
         }
@@ -36,6 +39,7 @@ enum Thumbnail {
             }
         }
         // The record's tag changes with each put, so the cache never serves an earlier version.
+        // The other fields tell the versions of a file by id apart, and say nothing here.
         let version = ImageVersion(file: file, checksum: 0, writtenAt: record.tag, isChunked: false)
         let outcome = await withCheckedContinuation { waiter in
             images.submit(.resize(resize, format), source: source, version: version, for: caller) {

@@ -4,16 +4,17 @@ import Model
 /// What a field of an identity or credential means, if it is none of those that grant access.
 ///
 /// People limit a key with the words that they know from other servers. Ignoring such a field would
-/// leave a key working that its owner takes for revoked, so every doubt switches the key off.
+/// leave a key working that its owner takes for revoked, so a name that suggests a limit switches the
+/// key off. Only names that plainly describe, such as `comment` or `tags`, are exempt with all they hold.
 enum FurtherField: Equatable {
-    /// The field says that the key is in use.
+    /// The field says that the key is in use, or is `null`; the log does not name it.
     case enabled
     case disabled
     /// The key stops working at this Unix second.
     case expires(Int64)
     /// The field seems to limit the key in a way that the gateway cannot obey.
     case restriction
-    /// The field seems to only describe the key.
+    /// The field seems to only describe the key; the log says that it is ignored.
     case remark
 
     private static let enablingNames: Set = [
@@ -70,6 +71,7 @@ enum FurtherField: Equatable {
         } else if Self.expiryNames.contains(name) {
             self.init(expiry: value)
         } else if name == "readonly", Self.truth(of: value) == false {
+            // This common field plainly limits nothing if it is false, but cannot be obeyed otherwise.
             self = .remark
         } else {
             self = Self.seemsToLimit(field) ? .restriction : .remark
@@ -92,12 +94,14 @@ enum FurtherField: Equatable {
         let number =
             if case .number(let number) = expiry { number } else { text.flatMap(Double.init) }
         let date = text.flatMap(Self.second)
+        let isZeroDate = date.map { $0 <= 0 } ?? false
         // For a key that never expires, SeaweedFS writes 0, MinIO the year 1970, and Go the year 1.
         if number == 0 || text == "" || text == "never" || expiry == .flag(false)
-            || (date ?? 1) <= 0
+            || isZeroDate
         {
             self = .enabled
         } else if let number, (1e9..<1e14).contains(number) {
+            // A number below 1e9, which is the year 2001, may be a duration, and cannot be obeyed.
             // No key lasts until the year 5138, so a larger number counts milliseconds.
             self = .expires(Int64(number < 1e11 ? number : number / 1000))
         } else {
@@ -145,6 +149,8 @@ enum FurtherField: Equatable {
         let isDescribing = has(words.prefix(1), among: describingStarts)
         guard !has(words.suffix(1), among: describingEnds), !isDescribing else { return false }
         let name = words.joined()
+        // A typo in one of the usual ways to end a key must not leave it working. No longer name is
+        // one edit away from these, so cutting it only bounds the work.
         let isMisspelled = ["disabled", "enabled", "expires", "revoked", "status"].contains {
             Spelling.distance(String(name.prefix(16)), $0) <= 1
         }

@@ -19,16 +19,17 @@ package final class KeyRing: Sendable, CustomReflectable {
     private static let regionLimit = 128
 
     private let keys: [String: KeyFile.Key]
+    /// The keys that the file has but that do not work, which get a clearer error; see ``KeyFile``.
     private let disabledKeys: Set<String>
     /// The signers of recent credentials, whose keys take four HMACs to derive.
     private let derived = Mutex<[String: Signer]>([:])
     private let anonymous: Identity
     /// What the operator should know about the key file.
     package let findings: [KeyFinding]
-    /// A digest of what each key allows, which the order and the layout of the file do not affect.
+    /// A digest of the keys, their secrets and their rights, by which the leader sees that gateways differ.
     ///
-    /// Only the leader gets it, and never shows it. With 32 bits it tells rings apart, but it
-    /// confirms a guessed secret no better than any signature does.
+    /// The order and the layout of the file do not affect it. Whoever had it could test guesses of the
+    /// secrets, as with any signed request. So it is short, and the leader never shows it.
     package let digest: UInt32
 
     /// Creates a ring with one key, which may do everything.
@@ -80,6 +81,8 @@ package final class KeyRing: Sendable, CustomReflectable {
     func signer(of credential: [UInt8]) throws -> Signer? {
         let text = String(decoding: credential, as: UTF8.self)
         if let known = derived.withLock({ $0[text] }) { return known }
+        // The scope is the last four parts, because an access key may have slashes. The limit bounds
+        // the work, and a credential beyond it is malformed.
         let parts = text.split(separator: "/", maxSplits: 32, omittingEmptySubsequences: false)
         let scope = parts.suffix(4).map(String.init)
         guard parts.count >= 5, scope[2...] == ["s3", "aws4_request"], scope[0].utf8.count == 8,

@@ -18,6 +18,7 @@ struct CORSRules: Sendable {
             headers = try element.texts("AllowedHeader").map { $0.lowercased() }
             exposed = try element.texts("ExposeHeader")
             maxAge = try element.texts("MaxAgeSeconds").first
+            // The id is only stored, but must be text too.
             _ = try element.texts("ID")
             guard !origins.isEmpty, !methods.isEmpty, UInt32(maxAge ?? "0") != nil else {
                 throw S3Error.malformedXML(
@@ -70,8 +71,10 @@ struct CORSRules: Sendable {
 
     /// Returns the headers of the first rule that allows a request, or its preflight.
     func headers(for call: S3Call) -> [ObjectHeader]? {
+        // As at S3, the method that a request asks about counts before its own, also outside a preflight.
         let method = call["access-control-request-method"] ?? call.http.method.description
         let asked = call["access-control-request-headers"]?.lowercased().listItems ?? []
+        // No request may have more headers than the limit, which also bounds the matching.
         guard let origin = call["origin"], asked.count <= Fields.limit,
             let rule = rules.first(where: { rule in
                 rule.methods.contains(method) && Self.fits(origin, anyOf: rule.origins)

@@ -18,7 +18,9 @@ enum PublicPolicy {
             grants: try statements.flatMap { try grants(of: $0.fields, for: bucket) })
     }
 
-    /// Translates a statement into the actions of a key file, or throws if a part would be ignored.
+    /// Translates a statement into the actions of a key file, such as `Read:photos/public/*`.
+    ///
+    /// It throws for anything that would limit the statement, or grant more than reading and listing.
     private static func grants(of statement: [String: JSONTree], for bucket: BucketName) throws
         -> [Identity.Grant]
     {
@@ -32,6 +34,8 @@ enum PublicPolicy {
                 statement["Principal"])
         else { throw unsupported }
         let actions = Set((statement["Action"]?.items ?? []).map { $0.text?.lowercased() ?? "" })
+        // Policies often have the two actions that need no grant here: objects have no versions, and
+        // any grant reveals the location. MinIO's client puts the latter into a statement of its own.
         guard
             actions.isSubset(of: [
                 "s3:getobject", "s3:getobjectversion", "s3:listbucket", "s3:getbucketlocation",
@@ -51,6 +55,7 @@ enum PublicPolicy {
                 continue
             }
             for pattern in prefixes ?? [rest] {
+                // AWS's variables and inner wildcards are refused; a ``Scope`` calls a final `*` a prefix.
                 guard !pattern.contains("${"),
                     let grant = Identity.Grant(
                         "\(rest.isEmpty ? "List" : "Read"):\(bucket)\(pattern)"),

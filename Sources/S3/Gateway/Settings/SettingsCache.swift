@@ -3,7 +3,7 @@ import Buckets
 import Locks
 import Model
 
-/// Keeps the settings that requests without a key need, so that those cannot flood the cluster.
+/// Keeps each bucket's policy and CORS rules, so that requests without a key cannot flood the cluster.
 final class SettingsCache: Sendable {
     struct Entry: Sendable {
         var everyone = Identity.nobody
