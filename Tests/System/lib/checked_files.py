@@ -139,8 +139,17 @@ class Files:
     def read(self, fid: str) -> None:
         with self.locks[fid]:
             if answer := self.attempt("reads", "GET", fid):
-                found = {200: digest(answer.body), 404: DELETED}.get(answer.status, f"status {answer.status}")
-                check(found in self.contents[fid], f"GET {fid}: expected {self.contents[fid]}, got {found}")
+                self.check_content(fid, answer, f"GET {fid}")
+
+    def read_at(self, port: int, fids: Iterable[str]) -> None:
+        """Reads files from one server, whether or not the master lists it for them. No failure is excused."""
+        for fid in fids:
+            with self.locks[fid]:
+                self.check_content(fid, self.cluster.request(port, f"/{fid}"), f"GET {fid} at port {port}")
+
+    def check_content(self, fid: str, answer: Answer, request: str) -> None:
+        found = {200: digest(answer.body), 404: DELETED}.get(answer.status, f"status {answer.status}")
+        check(found in self.contents[fid], f"{request}: expected {self.contents[fid]}, got {found}")
 
     def read_all(self) -> None:
         in_parallel(self.read, self.contents)

@@ -15,7 +15,7 @@ import re
 import shlex
 import subprocess
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import remedy_table
@@ -60,6 +60,7 @@ class Ledger(Files):
     def __init__(self, cluster: Cluster, generator: random.Random, query: str = "collection=pics") -> None:
         super().__init__(cluster, generator)
         self.query = query
+        self.content_type: str | None = None
         self.changeable: list[str] = []
         # This lists the ids of the acknowledged changes in their order, so that a test can tell which came after a backup.
         self.acknowledged: list[str] = []
@@ -68,7 +69,7 @@ class Ledger(Files):
         """Overwrites a file, or deletes it if `data` is None, and records the outcome."""
         content = DELETED if data is None else digest(data)
         method = "DELETE" if data is None else "POST"
-        body, headers = (None, {}) if data is None else multipart(data, name)
+        body, headers = (None, {}) if data is None else multipart(data, name, self.content_type)
         with self.locks[fid]:
             try:
                 ports, token = self.locate(method, fid)
@@ -98,8 +99,8 @@ class Ledger(Files):
         """Stores random files, with as many attempts as it takes, and returns their ids."""
         return [self.cluster.wait("an upload", lambda: self.try_upload(size)) for _ in range(count)]
 
-    def try_upload(self, size: int) -> str | None:
-        """Returns the id of a new file, or None unless its upload was acknowledged."""
+    def try_assign(self) -> str | None:
+        """Returns a new id, which the ledger records as absent, or None if the master gives none."""
         master = next((master for master in self.cluster.masters if master.is_running()), self.cluster.masters[0])
         try:
             answer = self.send(master.port, "GET", f"/dir/assign?{self.query}")
@@ -110,6 +111,12 @@ class Ledger(Files):
         fid: str = answer.json()["fid"]
         check(fid not in self.contents, f"{fid} was assigned twice")
         self.expect(fid, {DELETED})
+        return fid
+
+    def try_upload(self, size: int) -> str | None:
+        """Returns the id of a new file, or None unless its upload was acknowledged."""
+        if not (fid := self.try_assign()):
+            return None
         self.change(fid, self.random.randbytes(size))
         return None if DELETED in self.contents[fid] else fid
 
@@ -126,13 +133,13 @@ class Ledger(Files):
             self.try_upload(size)
 
     @contextlib.contextmanager
-    def traffic(self, per_second: float = 20) -> Iterator[None]:
-        """Runs one client that makes at most this many changes a second."""
+    def traffic(self, per_second: float = 20, step: Callable[[], object] | None = None) -> Iterator[None]:
+        """Runs one client that takes at most this many steps a second. By default, each step is a change."""
         done = threading.Event()
 
         def work() -> None:
             while not done.wait(1 / per_second):
-                self.step()
+                (step or self.step)()
 
         with ThreadPoolExecutor(1) as pool:
             client = pool.submit(work)
