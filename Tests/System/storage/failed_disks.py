@@ -4,10 +4,8 @@
 The disks are loop devices in a mount namespace of this script's own, which needs root. WEED_BINARY names the binary.
 """
 
-import contextlib
 import random
 import sys
-import threading
 import time
 from pathlib import Path
 
@@ -15,6 +13,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import search_path  # noqa: F401
 from cells import Fault, check, run
+from checked_files import digest
+from ledger import Ledger
 from local_cluster import Cluster
 from harness import Scratch, base_parser, fail, find_weed, say, seeded
 from loop_disk import Disk, enter_private_mounts
@@ -23,40 +23,38 @@ from skips import skip
 FAILED = "1 data directory has failed"
 
 
-class Site:
+class Site(Ledger):
     """Three servers, of which the first has all its volumes on the disk, and an empty second directory."""
 
     def __init__(self, cluster, disk, seed):
-        self.cluster, self.disk, self.random = cluster, disk, random.Random(seed)
+        super().__init__(cluster, random.Random(seed))
+        self.disk = disk
         cluster.start(0)
-        self.server = cluster.new_server(f"-dir={disk.directory}")
+        self.server = self.entry = cluster.new_server(f"-dir={disk.directory}")
         cluster.join(self.server)
-        self.single = self.fill("single", "000", 5)
+        self.single = self.store("single", "000", 5)
         cluster.add(2)
         # Three replicas on three servers can only be repaired onto the second directory.
-        self.protected = self.fill("replicated", "002", 600) | (encoded := self.fill("encoded", "002", 60))
-        cluster.run("volume encode -force -shards=4+2", next(iter(encoded)).split(",")[0])
-        self.busy = self.fill("busy", "002", 20)
+        self.protected = self.store("replicated", "002", 600) + (encoded := self.store("encoded", "002", 60))
+        cluster.run("volume encode -force -shards=4+2", encoded[0].split(",")[0])
+        self.busy = self.store("busy", "002", 20)
         self.server.terminate()
         self.server.words.append(f"-dir={disk.directory},{self.server.directory}")
         self.server.start()
         self.await_health()
         run(["sync", "--file-system", str(disk.path)])
 
-    def fill(self, collection, replication, count):
+    def locate(self, method, fid):
+        """Changes enter at a chosen server, even if its replica has failed."""
+        return [self.entry.port], {}
+
+    def store(self, collection, replication, count):
         (volume,) = self.cluster.grow(collection, f"-replication={replication}", "-count=1")
-        files = {f"{volume},{key:x}12345678": self.random.randbytes(self.random.randint(1, 9000)) for key in range(16, 16 + count)}
-        for fid, data in files.items():
-            check(self.put(self.server, fid, data), f"the upload of {fid} failed")
-        return files
-
-    def put(self, server, fid, data):
-        return self.cluster.request(server.port, f"/{fid}", "POST", data, **{"Content-Type": "application/octet-stream"}).status == 201
-
-    def read(self, files, server):
-        for fid, data in files.items():
-            answer = self.cluster.request(server.port, f"/{fid}")
-            check(answer.status == 200 and answer.body == data, f"GET {fid} at {server.name}: {answer.status} {answer.body[:80]}")
+        before = len(self.acknowledged)
+        for _ in range(count):
+            self.fill(volume, 1, self.random.randint(1, 9000))
+        check(len(fids := self.acknowledged[before:]) == count, f"uploads to {collection} have failed: {self.counts}")
+        return fids
 
     def await_health(self):
         self.cluster.wait("a healthy cluster", lambda: self.cluster.run("status"))
@@ -70,32 +68,14 @@ class Site:
         def is_repaired():
             check(not any(issues := [self.cluster.row(volume).get("issues") for volume in volumes]), f"{issues}")
             return len(self.server.shards()) == 2
-        volumes = {int(fid.split(",")[0]) for fid in self.protected | self.busy}
+        volumes = {int(fid.split(",")[0]) for fid in self.protected + self.busy}
         self.cluster.wait("the repair", is_repaired)
 
-    @contextlib.contextmanager
-    def load(self):
-        """Reads and overwrites files at all servers; no read may fail, and an overwrite may be repeated."""
-        is_over, faults = threading.Event(), []
-
-        def work():
-            try:
-                while not is_over.wait(0.2):
-                    server, fid = self.random.choice(self.cluster.servers), self.random.choice(sorted(self.busy))
-                    self.read(dict(self.random.sample(sorted((self.protected | self.busy).items()), 10)), server)
-                    self.busy[fid] = self.random.randbytes(2000)
-                    self.cluster.wait("an overwrite", lambda at=server, fid=fid: self.put(at, fid, self.busy[fid]))
-            except (Fault, OSError) as fault:
-                faults.append(fault)
-
-        thread = threading.Thread(target=work)
-        thread.start()
-        try:
-            yield
-        finally:
-            is_over.set()
-            thread.join()
-        check(not faults, f"under load: {faults}")
+    def step(self):
+        """Reads and overwrites files at any server. No read may fail, and an overwrite may be repeated."""
+        self.entry, fid, data = self.random.choice(self.cluster.servers), self.random.choice(self.busy), self.random.randbytes(2000)
+        self.read_at(self.entry.port, self.random.sample(self.protected + self.busy, 10))
+        self.cluster.wait("an overwrite", lambda: self.change(fid, data) or self.contents[fid] == {digest(data)})
 
     def replace_disk(self):
         self.server.terminate()
@@ -104,16 +84,16 @@ class Site:
         self.server.start()
         self.cluster.await_servers()
         self.cluster.wait("the lost volume", lambda: self.cluster.run("status", code=1, says="weed volume forget"))
-        self.cluster.run("volume forget", next(iter(self.single)).split(",")[0])
+        self.cluster.run("volume forget", self.single[0].split(",")[0])
         self.cluster.run("volume repair -all")
         self.await_health()
         self.cluster.run("volume verify -all")
         self.cluster.stop(self.cluster.servers[1])
-        self.read(self.protected | self.busy, self.server)
+        self.read_at(self.server.port, self.protected + self.busy)
 
 
 def shutdown(site):
-    with site.load():
+    with site.traffic(per_second=5):
         site.disk.shut_down()
         site.await_report()
         site.await_repair()
@@ -124,7 +104,7 @@ def unplugged(site):
     """Reads now meet index pages that are mapped, and cannot be loaded."""
     site.disk.evict("*")
     site.disk.set_reachable(False)
-    with site.load():
+    with site.traffic(per_second=5):
         site.await_report()
         site.await_repair()
     site.replace_disk()
@@ -132,15 +112,15 @@ def unplugged(site):
 
 def idle(site):
     """No request meets the fault, and the page cache still has the files of the only replica."""
-    site.read(site.single, site.server)
+    site.read_at(site.server.port, site.single)
     with site.disk.pinned("single_*"):
         site.disk.set_reachable(False)
         site.await_report()
         for server in site.cluster.servers:
-            site.read(site.single, server)
+            site.read_at(server.port, site.single)
     check(not site.disk.needs_remount(), "the file system has stopped")
     site.await_health()
-    site.read(site.single | site.protected, site.server)
+    site.read_at(site.server.port, site.single + site.protected)
 
 
 def main():
