@@ -10,17 +10,14 @@ The binary is WEED_BINARY. The servers use the default ports in a network namesp
 import argparse
 import contextlib
 import collections
-import http.client
 import json
 import os
 import random
 import re
 import statistics
 import struct
-import subprocess
 import sys
 import tempfile
-import threading
 import time
 from pathlib import Path
 
@@ -28,11 +25,13 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from search_path import ROOT
 import private_network
+from cells import check
+from checked_files import DELETED
+from ledger import Ledger
 from local_cluster import Cluster
 
 BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed"))
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WEED_")}
-MASTER, SERVERS = "127.0.0.1:9333", ["127.0.0.1:8080", "127.0.0.1:8081"]
+MASTER, SERVERS = 9333, [8080, 8081]
 PERIOD, ROUNDS, DAMAGES, VOLUMES, FILES = 60, 4, 500, 4, 1200
 # Every file begins with it, so that records can be found in a damaged data file.
 MARKER = b"\x00scrub-test\xff"
@@ -41,48 +40,22 @@ HEAD = 20
 Record = collections.namedtuple("Record", "key start checksum end")
 
 
-def request(method, server, path, body=None, headers=None):
-    """Status, body and headers; status 0 when nothing answers."""
-    connection = http.client.HTTPConnection(server, timeout=120)
-    try:
-        connection.request(method, path, body, headers or {})
-        answer = connection.getresponse()
-        return answer.status, answer.read(), answer.headers
-    except (OSError, http.client.HTTPException):
-        return 0, b"", {}
-    finally:
-        connection.close()
-
-
-def eventually(condition, what, seconds=120):
-    deadline = time.monotonic() + seconds
-    while not (found := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError(f"{what() if callable(what) else what}: not within {seconds} s")
-        time.sleep(0.5)
-    return found
-
-
-def scrub_status(server):
-    return json.loads(request("GET", server, "/status")[1])["Scrub"]
+def scrub_status(cluster, port):
+    return cluster.request(port, "/status").json()["Scrub"]
 
 
 @contextlib.contextmanager
-def running(base, servers, volumes, *flags):
+def running(base, ports, volumes, *flags):
     """Runs a cluster on the default ports, with the volumes that the query `volumes` creates."""
-    with contextlib.closing(Cluster(BINARY, base)) as cluster:
-        cluster.masters = [cluster.node("master", 9333, "-peers=none", "-vacuumIntervalSeconds=0", "-auditIntervalSeconds=5").start()]
+    with contextlib.closing(Cluster(BINARY, base, timeout=2 * PERIOD)) as cluster:
+        cluster.masters = [cluster.node("master", MASTER, "-peers=none", "-vacuumIntervalSeconds=0", "-auditIntervalSeconds=5").start()]
         try:
-            cluster.join(*(cluster.node("volume", int(server.split(":")[1]), cluster.master_flag, *flags) for server in servers))
+            cluster.join(*(cluster.node("volume", port, cluster.master_flag, *flags) for port in ports))
             cluster.wait("volumes", lambda: cluster.ask(f"/vol/grow?{volumes}"))
             yield cluster
         except BaseException:
             print(*(node.log() for node in cluster.nodes), sep="\n", file=sys.stderr)
             raise
-
-
-def weed(*words):
-    return subprocess.run([BINARY, *words, f"-master={MASTER}"], capture_output=True, text=True, check=False, env=ENVIRONMENT)
 
 
 def key_of(fid):
@@ -114,88 +87,66 @@ def is_covered(record, data, place, byte):
     return not is_exempt or record.end - record.checksum - 12 >= 4
 
 
-class Load:
+class Load(Ledger):
     """Clients that read half of the stored files from both servers, and write, overwrite and delete others."""
 
-    def __init__(self, seed):
-        self.files, self.changed, self.deleted, self.problems = {}, {}, [], []
-        self.counts = collections.Counter()
-        self.is_over = threading.Event()
-        generator = random.Random(seed)
-        while len(self.files) < FILES:
+    def __init__(self, cluster, generator):
+        super().__init__(cluster, generator, "replication=001")
+        self.content_type, self.stored, self.changed = "x/y", [], set()
+        while len(self.stored) < FILES:
             size = generator.choice([100_000, 300_000]) if generator.random() < 0.01 else generator.randrange(1, 4000)
-            fid = eventually(self.assign, "a file id")
-            self.files[fid] = self.write(fid, size, generator)
-            assert self.files[fid], f"{fid} was not stored"
-        self.threads = [
-            threading.Thread(target=work, args=(random.Random(seed + number),), daemon=True)
-            for number, work in enumerate([self.read_repeatedly, self.read_repeatedly, self.change_repeatedly])
-        ]
-        for thread in self.threads:
-            thread.start()
+            self.write(fid := cluster.wait("a file id", self.try_assign), size)
+            check(DELETED not in self.contents[fid], f"{fid} was not stored")
+            self.stored.append(fid)
+        # Only the scrub can find damage in the other half.
+        self.hot = sorted(self.stored)[::2]
 
-    def assign(self):
-        status, answer, _ = request("GET", MASTER, "/dir/assign?replication=001")
-        return status == 200 and json.loads(answer)["fid"]
+    def locate(self, method, fid):
+        """Changes go to both servers, whatever the master knows of their damage."""
+        return SERVERS, {}
 
-    def write(self, fid, size, generator):
-        """The content; None if the write failed."""
+    def write(self, fid, size):
         length = len(MARKER) + 12 + size
         # The size field of the record: data, flags, name, type and last-modified time.
-        field = 4 + length + 1 + (1 + len(self.name(fid))) + (1 + len("x/y")) + 5
-        content = MARKER + struct.pack(">QI", key_of(fid)[1], field) + generator.randbytes(size)
-        head = f'--b\r\nContent-Disposition: form-data; name="file"; filename="{self.name(fid)}"\r\nContent-Type: x/y\r\n\r\n'
-        form = {"Content-Type": "multipart/form-data; boundary=b"}
-        status = request("POST", generator.choice(SERVERS), f"/{fid}", head.encode() + content + b"\r\n--b--\r\n", form)[0]
-        return content if status == 201 else None
+        field = 4 + length + 1 + (1 + len(self.name(fid))) + (1 + len(self.content_type)) + 5
+        self.change(fid, MARKER + struct.pack(">QI", key_of(fid)[1], field) + self.random.randbytes(size), self.name(fid))
 
     @staticmethod
     def name(fid):
         return f"file{key_of(fid)[1]}.dat"
 
-    def check(self, fid, content, server):
-        status, body, headers = request("GET", server, f"/{fid}")
+    def check_content(self, fid, answer, request):
+        super().check_content(fid, answer, request)
         self.counts["reads"] += 1
-        is_right = status == 200 and body == content and headers["Content-Type"] == "x/y"
-        if not is_right or self.name(fid) not in headers.get("Content-Disposition", ""):
-            self.problems.append(f"{server}/{fid}: status {status}, {len(body)} bytes, {dict(headers)}")
+        is_right = answer.headers.get("content-type") == self.content_type and self.name(fid) in answer.headers.get("content-disposition", "")
+        check(answer.status == 404 or is_right, f"{request}: {answer.headers}")
 
-    def read_repeatedly(self, generator):
-        # Only the scrub can find damage in the other half.
-        hot = sorted(self.files)[::2]
-        while not self.is_over.wait(0.01):
-            fid = generator.choice(hot)
-            self.check(fid, self.files[fid], generator.choice(SERVERS))
+    def read_hot(self):
+        self.read_at(self.random.choice(SERVERS), [self.random.choice(self.hot)])
 
-    def change_repeatedly(self, generator):
-        while not self.is_over.wait(0.05):
-            is_new = len(self.changed) < 50 or generator.random() < 0.4
-            if not (fid := self.assign() if is_new else generator.choice(sorted(self.changed))):
-                continue
-            # A change that fails may still take effect, so nothing is expected of that file afterwards.
-            self.changed.pop(fid, None)
-            if not is_new and generator.random() < 0.5:
-                is_done = request("DELETE", generator.choice(SERVERS), f"/{fid}")[0] == 202
-                self.deleted += [fid] * is_done
-            elif is_done := self.write(fid, generator.randrange(1, 2000), generator):
-                self.changed[fid] = is_done
-            self.counts["changes" if is_done else "failed changes"] += 1
-
-    def stop(self):
-        self.is_over.set()
-        for thread in self.threads:
-            thread.join()
+    def step(self):
+        is_new = len(self.changed) < 50 or self.random.random() < 0.4
+        if not (fid := self.try_assign() if is_new else self.random.choice(sorted(self.changed))):
+            return
+        if not is_new and self.random.random() < 0.5:
+            self.change(fid, None)
+        else:
+            self.write(fid, self.random.randrange(1, 2000))
+        if DELETED in self.contents[fid]:
+            self.changed.discard(fid)
+        else:
+            self.changed.add(fid)
 
 
 class Round:
     """Damage to both replicas of every volume that leaves one good copy of each file."""
 
     def __init__(self, cluster, load, generator):
-        self.generator, self.kinds = generator, collections.Counter()
+        self.cluster, self.generator, self.kinds = cluster, generator, collections.Counter()
         self.paths = {(int(path.stem), side): path for side in (0, 1) for path in cluster.servers[side].directory.glob("*.dat")}
         self.before = {replica: path.read_bytes() for replica, path in self.paths.items()}
         self.records = {replica: records(data) for replica, data in self.before.items()}
-        stored = {key_of(fid) for fid in load.files}
+        stored = {key_of(fid) for fid in load.stored}
         self.newest = {
             replica: {record.key: record for record in found if (replica[0], record.key) in stored}
             for replica, found in self.records.items()
@@ -256,8 +207,9 @@ class Round:
         old, new = (struct.unpack_from(">IHH", version) for version in (self.before[replica], data))
         return new in (old, (old[0], old[1] + 1, old[2]))
 
-    def is_scrubbed(self):
-        volumes = [volume for server in SERVERS for volume in scrub_status(server)["Volumes"]]
+    def is_repaired_and_scrubbed(self):
+        check(not (left := self.unrepaired()), f"unrepaired: {left}")
+        volumes = [volume for port in SERVERS for volume in scrub_status(self.cluster, port)["Volumes"]]
         return all(volume.get("ScrubbedAt", 0) > self.began + 2 and "DamagedFiles" not in volume for volume in volumes)
 
 
@@ -265,35 +217,30 @@ def survive_damage(base, seed):
     print(f"seed {seed}", flush=True)
     generator, kinds = random.Random(seed), collections.Counter()
     with running(base, SERVERS, f"count={VOLUMES}&replication=001", f"-max={VOLUMES}", f"-scrubPeriodSeconds={PERIOD}") as cluster:
-        load = Load(seed)
-        for number in range(ROUNDS):
-            damage = Round(cluster, load, generator)
-            damage.damage(DAMAGES // ROUNDS)
-            if number % 2:
-                request("POST", MASTER, "/vol/vacuum?garbageThreshold=0.0001")
-            eventually(lambda d=damage: not d.unrepaired() and d.is_scrubbed(), lambda d=damage: f"repair of {d.unrepaired()}", 2 * PERIOD)
-            kinds += damage.kinds
-            print(f"round {number + 1}: {len(damage.to_repair)} records repaired after {time.time() - damage.began:.0f} s", flush=True)
-            assert not load.problems, load.problems[:5]
-        load.stop()
-        for server in SERVERS:
-            for fid, content in (load.files | load.changed).items():
-                load.check(fid, content, server)
-            load.problems += [f"{server}/{fid} is back" for fid in load.deleted if request("GET", server, f"/{fid}")[0] != 404]
-        assert not load.problems, load.problems[:5]
-        for words in (["volume", "verify", "-all"], ["cluster", "status"]):
-            done = weed(*words)
-            assert done.returncode == 0, done.stdout + done.stderr
-        assert " s ago" in done.stdout, done.stdout
+        load = Load(cluster, random.Random(seed))
+        with load.traffic(100, load.read_hot), load.traffic(100, load.read_hot), load.traffic(20):
+            for number in range(ROUNDS):
+                damage = Round(cluster, load, generator)
+                damage.damage(DAMAGES // ROUNDS)
+                if number % 2:
+                    cluster.request(MASTER, "/vol/vacuum?garbageThreshold=0.0001", "POST", b"")
+                cluster.wait("the repair", damage.is_repaired_and_scrubbed)
+                kinds += damage.kinds
+                print(f"round {number + 1}: {len(damage.to_repair)} records repaired after {time.time() - damage.began:.0f} s", flush=True)
+        # A change that fails may still take effect, so nothing is expected of that file afterwards.
+        for port in SERVERS:
+            load.read_at(port, [fid for fid, contents in load.contents.items() if len(contents) == 1])
+        cluster.run("volume verify -all")
+        cluster.run("cluster status", says=" s ago")
         assert not any("although none is damaged" in node.log(10**9) for node in cluster.nodes), "an audit raised a false alarm"
-        print(f"ok: {dict(kinds)}; {dict(load.counts)}")
+        print(f"ok: {dict(kinds)}; {len(load.acknowledged) - FILES} changes, {dict(load.counts)}")
 
 
 def measure_latency(base):
     """400 MB in a period of 24 s are scrubbed at about 55 MB/s, the rate that a disk of 20 TB needs by default."""
     with running(base, SERVERS[:1], "count=1&collection=benchmark", "-max=1", "-scrubPeriodSeconds=24", "-sync=none") as cluster:
         common = ["benchmark", "-size=4096", f"-list={base}/list", "-o=json"]
-        assert weed(*common, "-n=100000", "-read=false").returncode == 0
+        cluster.run(*common, "-n=100000", "-read=false")
         os.sync()
         rises = []
         for is_cached in (True, False):
@@ -302,13 +249,12 @@ def measure_latency(base):
                 if not is_cached:
                     with (cluster.servers[0].directory / "benchmark_1.dat").open("rb") as file:
                         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-                before = scrub_status(SERVERS[0])
-                done = weed(*common, "-write=false", f"-n={20000 if is_cached else 5000}")
-                assert done.returncode == 0, done.stderr
-                after = scrub_status(SERVERS[0])
+                before = scrub_status(cluster, SERVERS[0])
+                output = cluster.run(*common, "-write=false", f"-n={20000 if is_cached else 5000}")
+                after = scrub_status(cluster, SERVERS[0])
                 is_scrubbing = ["Position" in status["Volumes"][0] for status in (before, after)]
                 if all(is_scrubbing) or not any(is_scrubbing) and before["BytesRead"] == after["BytesRead"]:
-                    p99s[all(is_scrubbing)].append(json.loads(done.stdout)["phases"][0]["microseconds"]["p99"] / 1000)
+                    p99s[all(is_scrubbing)].append(json.loads(output)["phases"][0]["microseconds"]["p99"] / 1000)
             assert p99s[True] and p99s[False], "the scrub never paused, or never ran"
             during, without = (statistics.median(p99s[state]) for state in (True, False))
             rises.append(during / without - 1)
