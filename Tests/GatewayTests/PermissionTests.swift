@@ -99,6 +99,14 @@ import Testing
         #expect(scope.touches(bucket) || !isCovered)
     }
 
+    @Test(arguments: [("pics/*.jpg", false), ("pics/?.jpg", false), ("*/a*", true)])
+    func aListingNeedsAPatternThatCoversAllItsNames(pattern: String, isCovered: Bool) throws {
+        let scope = try #require(Scope(Array(pattern.utf8)))
+        let bucket = try #require(BucketName("pics"))
+        #expect(scope.covers(bucket, Array("a.jpg".utf8), isListing: false))
+        #expect(scope.covers(bucket, Array("a.jpg".utf8), isListing: true) == isCovered)
+    }
+
     @Test func aPolicyOpensTheSourceOfACopyButNotItsTarget() throws {
         let line = "PUT /pics/a/c?x-amz-copy-source=pics/a/b"
         #expect(try allows(line, "writer", isPublic: true))

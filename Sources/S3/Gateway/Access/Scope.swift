@@ -12,7 +12,7 @@ enum Scope: Sendable, CustomStringConvertible {
     private static let anyBytes = UInt8(ascii: "*")
     private static let anyByte = UInt8(ascii: "?")
 
-    /// Parses the text after an action's colon; returns `nil` if it has a slash at either end.
+    /// Parses the text after an action's colon; returns `nil` if it is empty, or has a slash at either end.
     init?(_ text: [UInt8]) {
         guard let last = text.last, last != Self.slash, text.first != Self.slash else { return nil }
         if text.dropLast().contains(Self.anyBytes) || text.contains(Self.anyByte) {
@@ -45,6 +45,7 @@ enum Scope: Sendable, CustomStringConvertible {
         let start = text.prefix { ![Self.slash, Self.anyBytes, Self.anyByte].contains($0) }
         let name = String(decoding: start, as: UTF8.self)
         if text.dropFirst(start.count).first == Self.slash { return BucketName(name) != nil }
+        // The wildcard may supply a last letter after a dot or hyphen, or the least length of three.
         return BucketName(name) != nil || BucketName(name + "a") != nil
             || BucketName(name + "aaa") != nil
     }
@@ -55,7 +56,11 @@ enum Scope: Sendable, CustomStringConvertible {
         return switch self {
         case .prefix(let start): start.isEmpty || path.starts(with: start)
         case .object(let only): !isListing && path == only
-        case .pattern(let pattern): Self.matches(name.isEmpty ? path.dropLast() : path, pattern)
+        // As in SeaweedFS, a call for the bucket itself matches the bucket's name without a slash.
+        case .pattern(let pattern) where name.isEmpty: Self.matches(path.dropLast(), pattern)
+        // A listing shows every name that continues its prefix, so the pattern must allow that too.
+        case .pattern(let pattern):
+            (!isListing || pattern.last == Self.anyBytes) && Self.matches(path, pattern)
         }
     }
 
@@ -67,6 +72,7 @@ enum Scope: Sendable, CustomStringConvertible {
             return path.starts(with: start) || start.starts(with: path)
         case .pattern(let pattern):
             let fixed = pattern.prefix { $0 != Self.anyBytes }
+            // Without a `*`, the pattern must be at least as long as the bucket's name.
             let canGoOn = fixed.count < pattern.count || fixed.count >= path.count - 1
             return canGoOn && zip(fixed, path).allSatisfy { $0 == $1 || $0 == Self.anyByte }
         }
