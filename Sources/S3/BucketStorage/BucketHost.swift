@@ -22,6 +22,8 @@ package final class BucketHost: Sendable {
     private let environment: any ReplicaEnvironment
     private let trustedTime: @Sendable () -> TrustedTime
     /// The volumes whose marker was found, and until when that spares their requests a read.
+    ///
+    /// The *marker* is the file with key 0: the descriptor of a names volume, or a ``DataMarker``.
     private let marked = Mutex((volumes: Set<VolumeID>(), until: Duration.zero))
     /// The data volumes whose marker this server has seen acknowledged.
     private let confirmed = Mutex<Set<VolumeID>>([])
@@ -197,6 +199,8 @@ package final class BucketHost: Sendable {
     // MARK: Data
 
     /// Has all members store the marker, since one that is merely present may still be undone.
+    ///
+    /// A damaged marker is not replaced, because a new one would name another first key.
     private func mark(_ volume: Volume, _ submit: Submit) async throws {
         guard
             let marker = try await environment.run(

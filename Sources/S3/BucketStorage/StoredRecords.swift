@@ -9,6 +9,7 @@ extension StoredNeedle {
     func bytes(at offset: UInt64, count: UInt64) throws -> ByteBuffer {
         let part: ByteBuffer? =
             switch body {
+            // A gateway never stores a file compressed.
             case _ where offset + count > length || isCompressed: nil
             case .bytes(let bytes):
                 bytes.getSlice(at: bytes.readerIndex + Int(offset), length: Int(count))
@@ -23,6 +24,7 @@ extension StoredNeedle {
 }
 
 extension FileBody {
+    /// Reads a range, and announces it so that a tiered volume fetches nothing beyond it.
     fileprivate func readAlone(_ range: Range<UInt64>) throws -> ByteBuffer {
         expectReads(of: [range])
         return try read(at: range.lowerBound, count: range.count)
@@ -50,7 +52,8 @@ extension Volume {
     /// Returns whether a key has no record, if that shows without a wait for the disk.
     @inline(never)
     func isKnownToLack(_ key: NeedleKey) -> Bool {
-        // The first lookup has found the index in memory, so the second does not block.
+        // A read also finds nothing if the cookie is damaged, so the index is asked as well. The first
+        // lookup has found it in memory, so the second does not block.
         guard case .notFound? = try? readCached(key, cookie: RecordKey.cookie) else { return false }
         let mayExist = (try? isLive(key)) ?? true
         return !mayExist

@@ -85,7 +85,7 @@ package struct BucketLife {
         throw notEmpty
     }
 
-    /// Throws what a deletion would, and changes nothing.
+    /// Throws if the bucket has an object, and changes nothing.
     package func requireEmpty() async throws {
         if try await firstObject() != nil { throw notEmpty }
     }
@@ -103,6 +103,7 @@ package struct BucketLife {
             guard try await records.swap(RecordKey.seal, from: seal, to: seal) else { continue }
             if let (key, object) = try await firstObject() {
                 // The object is confirmed, so that no other gateway finds the bucket empty under this seal.
+                // The seal allows that swap, which fails only if the members differ about the object.
                 guard try await records.swap(key, from: object, to: object) else {
                     throw BucketError(
                         .unavailable, "bucket \(bucket.name) is being changed and deleted")

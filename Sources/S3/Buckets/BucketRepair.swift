@@ -60,7 +60,7 @@ package struct BucketRepair: Sendable {
 
     /// Restores the objects whose chunks are deleted, reports those that are lost, and returns the number of all.
     ///
-    /// While a record cannot be read, neither can the others be counted or checked.
+    /// Returns `nil` while a record cannot be read, because the others then cannot be counted or checked.
     package func check(removesLost: Bool) async throws -> Int? {
         var isReadable = true
         try await bucket.records.scanLost { key in

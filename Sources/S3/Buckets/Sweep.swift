@@ -21,7 +21,8 @@ package struct Sweep: Sendable {
 
     package var fileCount: Int { census.fileCount }
     package var unusedCount: Int { census.unusedCount }
-    package var hasFindings: Bool { unusedCount > 0 || !ended.isEmpty }
+    /// Whether anything seems unused, so that the sweep has to wait and look again.
+    package var hasGarbage: Bool { unusedCount > 0 || !ended.isEmpty }
 
     /// Notes what seems unused, and changes nothing.
     package init(_ bucket: BucketHandle) async throws {
@@ -53,7 +54,7 @@ package struct Sweep: Sendable {
     ///
     /// Unless `isForced`, this throws if over 100 files and a hundredth of all are unused, as after a loss of names.
     package func finish(isForced: Bool) async throws -> Int {
-        guard hasFindings else {
+        guard hasGarbage else {
             try await noteEnd()
             return 0
         }
@@ -78,7 +79,9 @@ package struct Sweep: Sendable {
         return doomed.reduce(0) { $0 + $1.keys.count }
     }
 
-    /// Stores the time of this sweep, which also clears the finding that has stopped an earlier one.
+    /// Stores the time of this sweep, which also clears the *finding* that has stopped an earlier one.
+    ///
+    /// A finding of lost data goes only after a check of the whole bucket, for which this can throw.
     private func noteEnd() async throws {
         let finished = bucket.environment.newRecord(.finishedSweep)
         // Without the new record, the next sweep only comes sooner, and a finding stays. So neither a
@@ -105,7 +108,8 @@ package struct Sweep: Sendable {
     /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.
     package func finishAndReport(isForced: Bool) async throws -> Int {
         let count = try await SweepRecord.watching(bucket) { try await finish(isForced: isForced) }
-        // A stored loss stays in status if this sweep could not read and clear it.
+        // Status shows the leader's copy of the finding, which `tell` replaces. The interval of zero
+        // asks only for the stored finding. A stored loss stays in status if this sweep could not read and clear it.
         if let record = try? await SweepRecord(of: bucket),
             record.finding(every: .zero) != .dataMissing
         {

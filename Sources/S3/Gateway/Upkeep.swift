@@ -12,6 +12,7 @@ package struct Upkeep: Sendable {
 
     private let cluster: ClusterLink.OnLoop
     private let cache: BucketCache
+    /// The time between two sweeps of a bucket; zero turns sweeps off, but not expiry.
     private let interval: Duration
     private let logger: Logger
 
@@ -76,9 +77,9 @@ package struct Upkeep: Sendable {
                     let record = try await report(bucket, isFlagged: flagged.contains("\(name)"))
                     guard try await record.claim(every: interval) else { return }
                     let sweep = try await SweepRecord.watching(bucket) { try await Sweep(bucket) }
-                    // A sweep without findings ends now. If it waited with the others, it could clear a
-                    // finding that is made meanwhile, without having looked again.
-                    guard sweep.hasFindings else { return try await finish(sweep) }
+                    // A sweep without garbage takes no second census. If it waited for the others, its
+                    // end could clear a problem that another gateway has recorded meanwhile.
+                    guard sweep.hasGarbage else { return try await finish(sweep) }
                     sweeps.append(sweep)
                     noted += sweep.unusedCount
                 }

@@ -55,7 +55,7 @@ struct SweepCommand: Previewable, Sendable {
 
     func run() throws {
         let count = try begin(isDryRun: false) { sweep in
-            if sweep.hasFindings {
+            if sweep.hasGarbage {
                 Terminal.error("weed: \(Self.finding(sweep)); looking again in \(wait.argument)")
             }
             return try await sweep.finishAndReport(isForced: isForced)

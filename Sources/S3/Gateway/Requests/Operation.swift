@@ -57,7 +57,7 @@ enum Operation: CaseIterable {
         let isReading = method == .get || method == .head
         // A parameter of a future call must not turn that call into a plain put or delete. So in a
         // request that changes something, any parameter without a value counts as a subresource.
-        // Several of them match no call, and are refused.
+        // Names with `x-` belong to signatures and clients. Several subresources match no call.
         let subresource = call.query.items.filter { name, value in
             Self.subresources.contains(name)
                 || (!isReading && value.isEmpty && !name.lowercased().hasPrefix("x-"))

@@ -64,7 +64,7 @@ final class S3Call {
         var host = Array(header.utf8)
         host.removeSubrange((host.firstIndex(of: UInt8(ascii: ":")) ?? host.count)...)
         for index in host.indices where (0x41...0x5a).contains(host[index]) { host[index] |= 0x20 }
-        // The domains are sorted by length, so the first that fits is the nearest.
+        // The domains are sorted with the longest first, so the first that fits is the nearest.
         for domain in domains where host.suffix(domain.utf8.count).elementsEqual(domain.utf8) {
             let rest = host.dropLast(domain.utf8.count)
             if rest.isEmpty { return nil }
