@@ -22,13 +22,15 @@ package enum Initiator: Sendable {
             self = ["none": .operatorOrProgram, "same-origin": .ownPage][site] ?? .otherPage
         } else if let page = request.header("origin") ?? request.header("referer") {
             self = Self.isOwn(page, host: request.header("host") ?? "") ? .ownPage : .otherPage
-        } else {
-            // Over plain HTTP to another machine, a page's GET can lack all three headers. Any other
-            // method would have `Origin`.
-            let isReading = request.method == .get || request.method == .head
+        } else if request.method == .get || request.method == .head {
+            // Over plain HTTP to another machine, a page's GET can lack all three headers.
             let agent = request.header("user-agent") ?? ""
             let isBrowser = agent.contains("AppleWebKit/") || agent.contains("Gecko/")
-            self = isReading && isBrowser ? .otherPage : .operatorOrProgram
+            self = isBrowser ? .otherPage : .operatorOrProgram
+        } else {
+            // A page's other requests have `Origin`. Every replicated write comes here, and must not
+            // pay for the search of the agent's name.
+            self = .operatorOrProgram
         }
     }
 
