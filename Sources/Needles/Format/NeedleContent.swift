@@ -46,6 +46,11 @@ public struct NeedleContent: Sendable {
     public var ttl: TimeToLive = .none
     /// Custom metadata as a JSON object of strings; dropped if 64 KiB or larger.
     public var pairs: String? { didSet { verbatim = nil } }
+    /// Whether the write may use a little of the space that the disk has to keep free.
+    ///
+    /// This is for a change that another replica has stored already, and whose refusal would leave
+    /// its outcome open.
+    package var mayOverdraw = false
     /// The raw fields of a copied record, stored instead of `name`, `mime` and `pairs` if present.
     var verbatim: VerbatimFields?
 

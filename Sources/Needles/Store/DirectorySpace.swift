@@ -5,7 +5,12 @@ import Locks
 
 /// Stops writes to the volumes of one directory while its disk is low on space or fails writes.
 final class SpaceGate: Sendable {
+    /// The most bytes that ``overdraw(_:)`` allows while the gate stays closed.
+    private static let overdraftLimit: UInt64 = 2 << 20
+
     private let isLow = Atomic(false)
+    /// The bytes that ``overdraw(_:)`` still allows.
+    private let overdraft = Mutex<UInt64>(0)
     private let text = Mutex<String?>(nil)
     /// Bytes that may be written before the disk is measured again.
     private let allowance = Atomic(Int64.max)
@@ -45,6 +50,7 @@ final class SpaceGate: Sendable {
                     + "\(setting): delete files and vacuum, or add space; writes resume when "
                     + "\(shown(enough)) are free"
                 : nil
+            overdraft.withLock { $0 = min(wasLow && low ? $0 : Self.overdraftLimit, free / 4) }
             isLow.store(low, ordering: .relaxed)
             return low != wasLow
         }
@@ -54,7 +60,17 @@ final class SpaceGate: Sendable {
     func close(_ reason: String) -> Bool {
         text.withLock { text in
             text = reason
+            overdraft.withLock { $0 = 0 }
             return !isLow.exchange(true, ordering: .relaxed)
+        }
+    }
+
+    /// Returns whether a write may pass the closed gate; see ``NeedleContent/mayOverdraw``.
+    func overdraw(_ bytes: UInt64) -> Bool {
+        overdraft.withLock { left in
+            guard bytes <= left else { return false }
+            left -= bytes
+            return true
         }
     }
 

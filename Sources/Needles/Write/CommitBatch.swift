@@ -129,8 +129,17 @@ struct CommitBatch: ~Copyable {
         }
     }
 
+    /// Returns whether a write goes on although the disk is low on space, which must be the only obstacle.
+    private func overdraws(_ content: NeedleContent) -> Bool {
+        content.mayOverdraw && volume.state.withLock { $0.restrictions.effective == nil }
+            && volume.environment.monitor?.stall == nil
+            && volume.environment.space.overdraw(content.body.length + Volume.recordOverhead)
+    }
+
     private mutating func stage(_ write: Operation.Write) throws(NeedleError) {
-        if let readOnly { throw .readOnly(volume.id, reason: readOnly.reason) }
+        if let readOnly, !overdraws(write.content) {
+            throw .readOnly(volume.id, reason: readOnly.reason)
+        }
         if write.key == 0, write.cookie == 0 { throw .invalid(Volume.zeroIDRefusal) }
         // A write with a `baseRecord` returns from being postponed. Its pairs have been checked,
         // but `checkOrder` refuses it if another change has replaced the file in the meantime.

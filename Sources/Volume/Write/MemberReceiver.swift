@@ -111,6 +111,12 @@ extension UploadContext {
         }
         guard var mutation = MemberMessage.decode(head.fileID, fields: file.fields, body: file.body)
         else { return finish(.failure(.replicas("the file was damaged on its way here"))) }
+        // A coordinator sends a bucket's record only after it has stored it. A refusal here would
+        // leave the client in doubt, whereas that of the next chunk tells it that the disk is full.
+        if volume.kind.holdsNames, case .put(var content) = mutation.kind {
+            content.mayOverdraw = true
+            mutation.kind = .put(content)
+        }
         mutation.receive(with: stamp)
         handler.path.submit(mutation, to: volume, on: exchange.loop, finish)
     }

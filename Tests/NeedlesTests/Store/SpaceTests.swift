@@ -102,6 +102,33 @@ import Testing
         volume.close()
     }
 
+    @Test("A write that completes a change passes a closed gate, up to a limit")
+    func overdraft() throws {
+        let bench = Bench()
+        let volume = try bench.create()
+        defer { volume.close() }
+        let gate = volume.environment.space
+        func measure(free: UInt64) {
+            _ = gate.update(at: "/d", total: 1 << 30, free: free, floor: .bytes(100 << 20))
+        }
+        func passes(_ key: NeedleKey) -> Bool {
+            (try? volume.put(key, pattern(key, 900 << 10)) { $0.mayOverdraw = true }) != nil
+        }
+        measure(free: 99 << 20)
+        #expect(throws: NeedleError.self) { try volume.put(1, [1]) }
+        #expect(passes(2) && passes(3))
+        measure(free: 97 << 20)
+        #expect(!passes(4))
+        measure(free: 200 << 20)
+        measure(free: 99 << 20)
+        volume.setReadOnly("marked")
+        #expect(!passes(5))
+        volume.setReadOnly(nil)
+        #expect(passes(6))
+        measure(free: 1 << 20)
+        #expect(!passes(7))
+    }
+
     @Test("Floors that no disk satisfies are no trap")
     func extremes() {
         let gate = SpaceGate()
