@@ -214,7 +214,7 @@ let package = Package(
                 "Bytes", "CExpat", "Digests", "HTTPClient", "HTTPServer", "Locks", "Model",
                 "Platform", "Sockets",
             ]),
-        confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Model", "Sockets"]),
+        confined("Network/HTTPClient", ["Bytes", "HTTPServer", "Locks", "Model", "Sockets"]),
         confined(
             "Network/HTTPServer",
             ["Bytes", "Locks", "Log", "Metrics", "Model", "Platform", "Sockets"]),

@@ -56,6 +56,65 @@ struct HTTPClientTests {
         }
     }
 
+    /// Sends a request that has a timeout of a minute, unless its server is silent.
+    private static func watched(_ path: String, _ client: HTTPClient, _ address: String) async
+        -> ClientError?
+    {
+        do {
+            _ = try await client.send {
+                var request = ClientRequest(
+                    address: address, head: ClientRequest.head("GET", path, to: address))
+                request.timeout = .seconds(60)
+                request.silenceTimeout = .zero
+                return request
+            }
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    @Test("A server that answers no ping is given up, until it answers one")
+    func silentServer() async throws {
+        let isFrozen = Box(true)
+        try await Self.run { _, exchange in
+            let delay = Duration.seconds(isFrozen.value.withLock { $0 } ? 60 : 0)
+            exchange.loop.after(delay) { exchange.respond(200, body: .empty) }
+        } _: { client, address in
+            guard case .timedOut(_, let seconds) = await Self.watched("/", client, address) else {
+                throw ClientError.cancelled(address)
+            }
+            #expect(seconds < 60)
+            #expect(await Self.watched("/", client, address)?.isBeforeSending == true)
+            isFrozen.value.withLock { $0 = false }
+            for _ in 0..<300 where await Self.watched("/", client, address) != nil {
+                try await Task.sleep(for: .milliseconds(100))
+            }
+            #expect(await Self.watched("/", client, address) == nil)
+        }
+    }
+
+    @Test("A slow request is not given up while its server answers pings")
+    func slowServer() async throws {
+        let pings = Box(0)
+        try await Self.run { request, exchange in
+            guard request.path == "/slow" else {
+                pings.value.withLock { $0 += 1 }
+                return exchange.respond(200, body: .empty)
+            }
+            exchange.loop.after(.seconds(3)) { exchange.respond(200, body: .empty) }
+        } _: { client, address in
+            #expect(await Self.watched("/slow", client, address) == nil)
+            #expect((1...6).contains(pings.value.withLock { $0 }))
+        }
+    }
+
+    private final class Box<Value: Sendable>: Sendable {
+        let value: Mutex<Value>
+
+        init(_ value: Value) { self.value = Mutex(value) }
+    }
+
     private struct Responding: RequestHandler {
         let respond: @Sendable (HTTPRequest, Exchange) -> Void
 

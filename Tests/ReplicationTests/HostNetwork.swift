@@ -243,6 +243,12 @@ final class HostEnvironment: ReplicaEnvironment {
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }
+    func requestLease(
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { completion(false) }
+    func requestLease(
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { completion(false) }
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
         try store.beginMove(of: volume, to: directory)
     }

@@ -213,6 +213,12 @@ final class PeerGroup: ReplicaEnvironment {
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         completion(nil)
     }
+    func requestLease(
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { completion(false) }
+    func requestLease(
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { completion(false) }
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
         throw NeedleError.invalid("this server moves no volumes")
     }

@@ -24,7 +24,7 @@ WAITING_TARGETS = {"HTTPClientTests", "RaftNodeTests", "RPCTests", "VolumeTests"
 SERIAL_TARGETS = {"HTTPServerTests", "MasterTests", "RaftNodeTests", "RPCTests", "VolumeTests"}
 
 # These Swift tests have steps of their own. The step of a target runs all others.
-SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold|mirroredBucketsHold)"
+SEED_TESTS = "/(seedsHold|mastersHold|unevenClustersHold|unattendedClustersHold|rulesHold|bucketsHold|outagesNeedNobody|mirroredBucketsHold)"
 LONG_ARRIVALS = "coldDataArrivesOnDisks|aVolumeThatIsEncodedOnThePrimary|aBlockedStepIsNamed"
 SIMULATOR_TESTS = f"/(plantedBugsAreCaught|un(even|attended)ClustersCatchPlantedBugs|digestsHold|theSameSeedGivesTheSameRun|{LONG_ARRIVALS})"
 # These take minutes without optimization, so they run in the system suite.
@@ -186,7 +186,7 @@ def full() -> list[Step]:
             "s3-protocol": "Tests/System/s3/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
             "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
             "s3-backup": "Tests/System/s3/s3_backup.py --only objects,lost,overwritten,halved,exported",
-            "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full",
+            "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,all_replicas,readiness,first_puts",
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only takeover,snapshot",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
@@ -251,7 +251,8 @@ def system() -> list[Step]:
         Step("simulate-mirror", "tools/dev/simulate --mirror 1 1000", ("simulate-cluster",), Lane.BACKGROUND),
         Step("simulate-tier", "tools/dev/simulate --tier 1 1000", ("simulate-mirror",), Lane.BACKGROUND),
         Step("simulate-buckets", "tools/dev/simulate --buckets 1 1000", ("simulate-tier",), Lane.BACKGROUND),
-        Step("simulate-mirror-buckets", "tools/dev/simulate --mirror-buckets 1 1000", ("simulate-buckets",), Lane.BACKGROUND),
+        Step("simulate-outages", "tools/dev/simulate --outages 1 1000", ("simulate-buckets",), Lane.BACKGROUND),
+        Step("simulate-mirror-buckets", "tools/dev/simulate --mirror-buckets 1 1000", ("simulate-outages",), Lane.BACKGROUND),
         Step("simulate-unattended", "tools/dev/simulate --unattended 1 1000", ("simulate-mirror-buckets",), Lane.BACKGROUND),
         Step("planted-bugs-cluster", optimized_plants, ("simulate-unattended",), Lane.BACKGROUND),
         Step("simulate-years", "tools/dev/simulate --years 1 200", ("planted-bugs-cluster",), Lane.BACKGROUND),

@@ -110,6 +110,7 @@ public final class HeartbeatClient: Sendable {
         var report: ServerReport?
         /// The role in a mirror that the leader has last named.
         var site = SiteState()
+        var hasThirdServer = false
         var memory: ClusterMemory
         /// Whether a task is persisting `memory`; that task also picks up later changes.
         var isRemembering = false
@@ -177,6 +178,8 @@ public final class HeartbeatClient: Sendable {
     public var problem: String { state.withLock { $0.problem } }
 
     var site: SiteState { state.withLock { $0.site } }
+
+    var hasThirdServer: Bool { state.withLock { $0.hasThirdServer } }
 
     /// The cluster's id, recovery number and masters, as last learned.
     public var memory: ClusterMemory { state.withLock { $0.memory } }

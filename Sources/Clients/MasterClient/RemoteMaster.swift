@@ -44,6 +44,7 @@ public struct RemoteMaster: MasterPeer {
             masters: memory.masters.isEmpty ? [membership.master.http] : memory.masters,
             closedDirectories: membership.closedDirectories)
         reply.site = heartbeat.site
+        reply.hasThirdServer = heartbeat.hasThirdServer
         return reply
     }
 
@@ -163,6 +164,26 @@ public struct RemoteMaster: MasterPeer {
                 $0.diskType = volume.diskType
                 $0.isReadonly = isReadOnly
             })
+    }
+}
+
+extension RemoteMaster: LeaseGrantor {
+    package func requestLease(_ request: LeaseRequest) async -> Bool {
+        guard let master = heartbeat.membership?.master else { return false }
+        let message = MasterPb_LeaseRequest.with {
+            $0.volumeID = request.volume
+            $0.directory = request.directory.bits
+            $0.catalogAuthority = request.authority
+        }
+        let isMember = try? await channels.call(master, timeout: LeaseRequest.timeout) { client in
+            do {
+                return try await client.unary(MasterPb_Seaweed.requestLease, message).isMember
+            } catch let error as RPCError where error.code == .unimplemented {
+                // A cluster with a leader of release 0.6 serves reads as that release did.
+                return true
+            }
+        }
+        return isMember ?? false
     }
 }
 

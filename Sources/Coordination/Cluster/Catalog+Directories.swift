@@ -1,7 +1,13 @@
-import Allocation
+package import Allocation
 import Model
 
 extension Catalog {
+    /// Whether the directories belong to three servers or more.
+    package var hasThirdServer: Bool {
+        var urls = Set<String>()
+        return directories.values.contains { urls.insert($0.url).inserted && urls.count > 2 }
+    }
+
     /// Returns the rows of the directories that are not connected.
     func directories(besides connected: [DirectoryRow]) -> [DirectoryRow] {
         let ids = Set(connected.map(\.id))

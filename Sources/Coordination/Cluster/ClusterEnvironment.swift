@@ -33,6 +33,9 @@ package protocol ClusterEnvironment: Sendable {
     /// upgrade enables the catalog, changes are applied only in the leader's memory.
     func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>]
 
+    /// Throws unless this master still led at some moment after the call began.
+    func confirmLeadership() async throws(StepError)
+
     /// Sends a directive and returns the reply.
     ///
     /// Quick directives that are sent to one server at the same time are batched into one message.

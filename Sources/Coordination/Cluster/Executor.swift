@@ -239,6 +239,14 @@ package struct Executor: Sendable {
 
     // MARK: Directories
 
+    /// Waits until the catalog says which directories are connected, for at most `limit`.
+    package func awaitDirectoryRows(within limit: Duration) async {
+        _ = try? await environment.wait(within: limit) { _, map, conditions in
+            let connected = map.connectedServers.flatMap { map.directoryRows(of: $0) }
+            return map.catalog.directoryChanges(connected, conditions).isEmpty ? true : nil
+        }
+    }
+
     /// Keeps the catalog's list of data directories up to date, including when each was
     /// disconnected or replaced.
     private func updateDirectoryRows() async throws(StepError) {

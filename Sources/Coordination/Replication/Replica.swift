@@ -17,6 +17,7 @@ final class Replica: Sendable {
     struct State {
         /// Announces the changes of the fields that heartbeats report.
         let signal: ChangeSignal
+        var promises: Promises
         var status: ReplicaStatus {
             didSet {
                 assert(
@@ -94,6 +95,7 @@ final class Replica: Sendable {
     /// The value is `nil` unless the volume has hashed keys.
     let follower: ChangeFollower?
     let state: Mutex<State>
+    let lease = Lease()
     /// The wall-clock time at which all members were last known to accept changes.
     let confirmedAt = Atomic<UInt64>(0)
 
@@ -101,7 +103,9 @@ final class Replica: Sendable {
         self.volume = volume
         openedAt = now
         follower = volume.kind.hasHashedKeys ? ChangeFollower() : nil
-        var state = State(signal: volume.changeSignal, status: ReplicaStatus(openID: openID))
+        var state = State(
+            signal: volume.changeSignal, promises: Promises(of: volume, openedAt: now),
+            status: ReplicaStatus(openID: openID))
         state.status.phase = Replica.isAlone(volume) ? .single : .inactive
         state.currentSince = now
         state.isUnmanaged = masters == .withoutCatalog

@@ -35,6 +35,12 @@ package protocol ReplicaEnvironment: Sendable {
     func read(_ read: PeerRead, from address: PeerAddress) async throws(StepError) -> PeerReadReply
     /// Checks that `peer` accepts changes from this server; `completion` gets the error, if any.
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void)
+    /// Asks the member at `peer` to confirm this server's replica; `completion` gets whether it has.
+    func requestLease(
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void)
+    /// Like ``requestLease(on:from:_:)``, but asks the leader.
+    func requestLease(
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void)
     /// Returns whether two files are known to be equal after decompression; may block.
     func decompressesEqually(_ own: StoredNeedle, _ other: NeedleContent) -> Bool
 

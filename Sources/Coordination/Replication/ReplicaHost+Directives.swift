@@ -151,9 +151,14 @@ extension ReplicaHost {
                 state.status.epoch = directive.epoch
                 state.status.phase = .fenced
             }
-            return state.status.epoch == directive.epoch && state.status.phase.isServing
+            if state.isFenced(directive.openID, in: directive.epoch) { return false }
+            guard state.status.epoch == directive.epoch, state.status.phase.isServing else {
+                throw state.refusal(directive)
+            }
+            return true
         }
         guard !isDone else { return }
+        await leases.awaitEnd(of: replica, before: activation)
         let volume = replica.volume
         let recorder = recorder(replica)
         let epoch = storedEpoch(of: directive, replica)
@@ -289,5 +294,6 @@ extension Replica.State {
         standby = nil
         partialKeys = []
         peers = activation.mode == .epochs ? activation.peers : []
+        promises.begin(with: peers)
     }
 }

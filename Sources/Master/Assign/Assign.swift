@@ -173,7 +173,7 @@ extension MasterShared {
     }
 
     private mutating func hasCountedCollections() -> Bool {
-        if !topology.hasCountedCollections, warmUpSecondsLeft == nil, topology.outdated.isEmpty {
+        if !topology.hasCountedCollections, uploadDelay == nil, topology.outdated.isEmpty {
             topology.hasCountedCollections = true
         }
         return topology.hasCountedCollections
@@ -383,13 +383,11 @@ extension MasterCore {
         after stateVersion: UInt64, until deadline: ContinuousClock.Instant
     ) async throws(AssignRefusal) -> Bool {
         let now = ContinuousClock.now
-        guard now < deadline, shared.withLock({ $0.warmUpSecondsLeft }) != nil else {
-            return false
-        }
+        guard now < deadline, let delay = shared.withLock({ $0.uploadDelay }) else { return false }
         guard heartbeatApplied.count < GrowthCoordinator.waiterLimit else {
             throw .overloaded(limit: GrowthCoordinator.waiterLimit)
         }
-        await heartbeatApplied.wait(within: deadline - now) {
+        await heartbeatApplied.wait(within: min(delay, deadline - now)) {
             shared.withLock { $0.stateVersion != stateVersion }
         }
         return true

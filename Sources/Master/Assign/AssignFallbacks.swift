@@ -1,6 +1,7 @@
 import Allocation
 import Cluster
 import Model
+import ReplicaControl
 
 /// The fallbacks that one assign tries in turn if no volume is open, and none can be created.
 ///
@@ -17,6 +18,8 @@ struct AssignFallbacks {
         case reopenUndiverted
         /// A volume is created on a disk that is nearly full.
         case useLastSpace
+        /// New files get one replica fewer until a server has returned.
+        case reduce
     }
 
     private var remaining = Step.allCases[...]
@@ -34,6 +37,7 @@ struct AssignFallbacks {
             switch step {
             case .divert:
                 guard request.layout.key(under: rule?.diverted) != failed,
+                    topology.lacksRoom(for: failed, on: request.constraint),
                     topology.collections.divert(name)
                 else { continue }
             case .reopen:
@@ -47,6 +51,7 @@ struct AssignFallbacks {
                 guard topology.servers.values.contains(where: { $0.isNearlyFull(failed.diskType) })
                 else { continue }
                 request.sparesFullDisks = false
+            case .reduce: guard topology.beginReduction(of: failed) else { continue }
             }
             return true
         }
@@ -54,6 +59,22 @@ struct AssignFallbacks {
             topology.failedGrowths.note(layout, now: topology.now)
         }
         return false
+    }
+}
+
+extension Topology {
+    /// Returns whether a layout's disk type is out of room, as opposed to its volumes or servers being late.
+    fileprivate func lacksRoom(for layout: LayoutKey, on place: PlacementConstraint) -> Bool {
+        let type = layout.diskType
+        let all = servers.values.filter { $0.maxVolumes[type] != nil && !$0.isLeaving }
+        let roomy = all.filter { $0.roomyDisks(type).contains { $0.freeSlots > 0 } }
+        let replication = layout.replication
+        if replication.fit(roomy.compactMap(\.facts?.location)) == replication.copies,
+            roomy.contains(where: { matches($0, place) })
+        {
+            return false
+        }
+        return roomy.count < all.count || PassingShortage(self, layout: layout).serverCause == nil
     }
 }
 

@@ -20,13 +20,30 @@ struct PassingShortage {
     private let expectsOwnServer: Bool
 
     init(_ state: MasterShared, layout: LayoutKey) {
-        topology = state.topology
+        self.init(
+            state.topology, layout: layout,
+            expectsOwnServer: state.hasVolumeServer && state.foreignClusterRefusal == nil)
+    }
+
+    init(_ topology: Topology, layout: LayoutKey, expectsOwnServer: Bool = false) {
+        self.topology = topology
         self.layout = layout
-        expectsOwnServer = state.hasVolumeServer && state.foreignClusterRefusal == nil
+        self.expectsOwnServer = expectsOwnServer
     }
 
     /// Why the shortage is temporary; `nil` if nothing is known that would make room.
-    var cause: String? { connectedCause ?? disconnectedCause ?? volumeCause }
+    var cause: String? { serverCause ?? creationCause ?? volumeCause }
+
+    /// The cause if a server is away, or on its way.
+    var serverCause: String? { connectedCause ?? disconnectedCause }
+
+    /// The cause if volumes that are being created have reserved a server's last slots.
+    ///
+    /// A server without `-max` offers only a few slots at a time, and adds more as they are taken.
+    private var creationCause: String? {
+        servers.first { $0.free(layout.diskType) == 0 && $0.hasSlotSoon(layout.diskType) }
+            .map { "\($0.url) is creating other volumes" }
+    }
 
     private var servers: [ServerNode] {
         topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }

@@ -41,6 +41,12 @@ struct BucketDirectory {
         return reply
     }
 
+    /// Returns a few servers that are up, by which a gateway can test its connections.
+    func sampleServers() -> LeaderReply {
+        LeaderReply(
+            servers: topology.connectedServers.lazy.filter { !$0.isSilent }.prefix(3).map(\.url))
+    }
+
     /// Returns a bucket's names volume, which must be `expected` unless that is 0.
     func find(_ bucket: BucketName, expected: VolumeID = 0) throws(BucketError) -> LeaderReply {
         let volumes = table[bucket]

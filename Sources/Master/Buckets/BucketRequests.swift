@@ -36,7 +36,7 @@ struct BucketRequests {
                 }
                 return try body(
                     BucketDirectory(
-                        topology: shared.topology, isWarmingUp: shared.warmUpSecondsLeft != nil))
+                        topology: shared.topology, isWarmingUp: shared.uploadDelay != nil))
             }
         }.get()
     }
@@ -50,6 +50,7 @@ struct BucketRequests {
                 reply.gateway = await GatewayRegistry(core).take(request)
             }
             return reply
+        case (.sample, _): return try read { $0.sampleServers() }
         case (.locate, _): return try read { $0.locate(request.volume) }
         case (_, nil): throw BucketError(.failed, BucketName.rule)
         case (.find, let bucket?): return try read { try $0.find(bucket, expected: request.volume) }
@@ -100,11 +101,20 @@ struct BucketRequests {
 
     /// Returns the best plan for a names volume that the servers allow.
     func planForNames(of bucket: BucketName) -> GrowthPlan {
-        let plans = BucketDirectory(topology: core.topology, isWarmingUp: false)
+        let topology = core.topology
+        let plans = BucketDirectory(topology: topology, isWarmingUp: false)
             .layouts(ofNames: bucket, beside: core.layout(for: dataLayout(of: bucket)))
             .map { GrowthPlan(layout: $0, volumes: 1) }
+        let reduced = plans.compactMap { plan in
+            ReducedPlacement(topology: topology, layout: plan.layout).placement.map { placement in
+                var plan = plan
+                plan.placement = placement
+                return plan
+            }
+        }
         // The last plan is that of the data, whose failure explains the most.
-        return plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
+        return (plans + reduced).first { (try? core.previewPlacement($0)) != nil }
+            ?? plans[plans.count - 1]
     }
 
     private func create(_ bucket: BucketName, isPreview: Bool) async throws -> LeaderReply {

@@ -16,6 +16,7 @@ final class LeaderEnvironment: ClusterEnvironment {
     private let intake: IntakeQueue
     private let logger: Logger
     private let commits = CommitQueue()
+    private let leadership = LeadershipCheck()
     private let directives = DirectiveQueue()
 
     init(shared: SharedState, consensus: any Consensus, intake: IntakeQueue, logger: Logger) {
@@ -82,6 +83,14 @@ final class LeaderEnvironment: ClusterEnvironment {
         let readable = zip(changes, refusals).compactMap { $1 == nil ? $0 : nil }
         var results = await commits.commit(readable) { [self] in await propose($0) }[...]
         return refusals.map { $0.map { .failure($0) } ?? results.removeFirst() }
+    }
+
+    func confirmLeadership() async throws(StepError) {
+        // This command changes nothing, and masters of every release can apply it.
+        let isLeading = await leadership.passes { [consensus] in
+            (try? await consensus.propose(.raiseKeyCeiling(0))) != nil
+        }
+        guard isLeading else { throw LeaderEnvironment.ended }
     }
 
     /// Applies changes while the catalog is off, and otherwise returns `nil`.

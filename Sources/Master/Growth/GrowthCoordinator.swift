@@ -160,8 +160,10 @@ final class GrowthCoordinator: Sendable {
                     && growth.sparesFullDisks == plan.sparesFullDisks)
         }
         if let joined { return joined }
-        if let seconds = state.warmUpSecondsLeft { return .refuse(.warmingUp(seconds: seconds)) }
-        if state.topology.lacksSlots(for: plan.layout) {
+        if state.uploadDelay != nil {
+            return .refuse(.warmingUp(seconds: state.warmUpSecondsLeft ?? 1))
+        }
+        if state.topology.lacksSlots(for: plan) {
             if let cause = PassingShortage(state, layout: plan.layout).cause {
                 return .refuse(.unavailable(plan.layout, why: cause))
             }

@@ -19,6 +19,8 @@ package struct GrowthPlan: Sendable {
     var sparesFullDisks: Bool
     /// The id of the only volume, if a mirror asks for one of the other site's.
     var id: VolumeID?
+    /// The setting that chooses the servers; see ``ReducedPlacement``.
+    var placement: ReplicaPlacement
 
     package init(
         layout: LayoutKey, constraint: PlacementConstraint = PlacementConstraint(), volumes: Int,
@@ -26,6 +28,7 @@ package struct GrowthPlan: Sendable {
         sparesFullDisks: Bool = false
     ) {
         self.layout = layout
+        placement = layout.replication
         self.constraint = constraint
         self.volumes = volumes
         self.preallocate = preallocate
@@ -107,7 +110,7 @@ extension MasterShared {
                 room: server.usableBytes(disk).map { $0 / Double(max(1, volumeSize)) })
         }
         return Placement(
-            candidates, replication: plan.layout.replication, constraint: plan.constraint)
+            candidates, replication: plan.placement, constraint: plan.constraint)
     }
 
     /// Makes placement avoid a server that failed to create a volume.
@@ -206,16 +209,20 @@ extension MasterShared {
 
     /// Returns the growth for an assign that has found no volume.
     mutating func growthPlan(for layout: LayoutKey, _ request: AssignRequest) -> GrowthPlan {
-        GrowthPlan(
+        var plan = GrowthPlan(
             layout: layout, constraint: request.constraint,
             volumes: volumeCount(for: layout, asked: request.volumes),
             preallocate: request.preallocate, sparesFullDisks: request.sparesFullDisks)
+        plan.placement = topology.placement(of: layout)
+        return plan
     }
 
     /// Returns a growth ahead of demand; a `count` of 0 selects the default number of volumes.
     mutating func growthPlan(aheadFor layout: LayoutKey, count: Int) -> GrowthPlan {
-        GrowthPlan(
+        var plan = GrowthPlan(
             layout: layout, volumes: volumeCount(for: layout, asked: count), sparesFullDisks: true)
+        plan.placement = topology.placement(of: layout)
+        return plan
     }
 
     /// Returns the number of volumes to create; `asked` is 0 or less if the request names none.

@@ -68,6 +68,9 @@ extension MasterShared {
     /// The value is `nil` outside the warm-up.
     var warmUpSecondsLeft: Int? { leader?.warmUp.secondsLeft(now: .now) }
 
+    /// See ``WarmUp/uploadDelay(now:)``.
+    var uploadDelay: Duration? { leader?.warmUp.uploadDelay(now: .now) }
+
     /// Starts a leader term with an empty topology, which heartbeats then rebuild.
     ///
     /// `isSuccessor` is whether this master replaces SeaweedFS masters, so that unknown servers may
@@ -82,6 +85,7 @@ extension MasterShared {
         let mayHaveVolumes =
             state.maxVolumeID > 0 || isSuccessor || !topology.previousLocations.isEmpty
         topology.reset(to: state, at: .now)
+        topology.allowsFewerReplicas = !configuration.requiresAllReplicas
         topology.advance(to: WallClock.seconds)
         let awaited =
             state.maxVolumeID == 0

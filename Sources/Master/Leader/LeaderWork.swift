@@ -24,6 +24,7 @@ extension MasterCore {
             group.addTask { await self.syncLegacyMembership(term) }
             group.addTask { await self.updateOutdatedVolumes() }
             group.addTask { await self.trimMemory() }
+            group.addTask { await SuspectedServers(core: self).watch() }
             var seconds = 0
             // Each iteration adds one "second" to every server's time without a heartbeat. The real
             // interval is 1 s by default, and scales with the heartbeat timeout, so that a server

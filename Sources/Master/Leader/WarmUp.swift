@@ -12,6 +12,9 @@ struct WarmUp {
     /// This extends the warm-up of a large cluster for as long as its servers keep reconnecting.
     private static let extensionTime = Duration.seconds(3)
 
+    /// How long new volumes and buckets wait for further servers once most have reported.
+    private static let stragglerTime = Duration.seconds(2)
+
     private var until: ContinuousClock.Instant?
     /// The servers that have not sent a heartbeat yet, as a map from address to data directories.
     ///
@@ -19,6 +22,8 @@ struct WarmUp {
     private var awaited: [String: Set<DirectoryID>]?
     /// The ids of the servers that have reported.
     private var arrived: Set<String> = []
+    /// The number of awaited servers that have reported, and when the last one did.
+    private var progress: (count: Int, time: ContinuousClock.Instant)?
     private let length: Duration
 
     init(seconds: Int, awaited: [String: Set<DirectoryID>]? = nil, now: ContinuousClock.Instant) {
@@ -68,6 +73,20 @@ struct WarmUp {
         return Int((until - now) / .seconds(1)) + 1
     }
 
+    /// Returns how long uploads that need a new volume, and new buckets, still wait; `nil` if they do not.
+    ///
+    /// The machine of the previous leader may be down, and must not hold them up for the whole warm-up.
+    func uploadDelay(now: ContinuousClock.Instant) -> Duration? {
+        guard var end = until else { return nil }
+        // Without a catalog, the servers are known only by their addresses, and their volumes not at all.
+        if let progress, let awaited, progress.count > awaited.count,
+            !awaited.values.contains(where: \.isEmpty)
+        {
+            end = min(end, progress.time + WarmUp.stragglerTime)
+        }
+        return end > now ? end - now : nil
+    }
+
     /// Records a server's heartbeat, and returns whether the server was awaited.
     mutating func reported(_ server: ServerIdentity, now: ContinuousClock.Instant) -> Bool {
         guard let end = until, let count = awaited?.count, !arrived.contains(server.id) else {
@@ -81,6 +100,7 @@ struct WarmUp {
         }
         if awaited?.count == count { awaited?[server.url] = nil }
         guard let left = awaited?.count, left < count else { return false }
+        progress = ((progress?.count ?? 0) + count - left, now)
         until =
             left == 0 ? nil : end > now ? max(end, now + min(length, WarmUp.extensionTime)) : end
         return true

@@ -1,5 +1,6 @@
 import Access
 import Allocation
+import Cluster
 import Log
 import Model
 import PeerCalls
@@ -78,7 +79,7 @@ extension MasterRPC {
     }
 
     /// Sends another response whenever the list of masters, the catalog's authority (its id), the
-    /// role in a mirror or the server's drained directories change.
+    /// role in a mirror or the server's drained directories change, or a third server comes or goes.
     private func sendChanges(
         after greeted: Greeted, on connection: ConnectionID,
         _ response: RPCWriter<MasterPb_HeartbeatResponse>
@@ -89,6 +90,7 @@ extension MasterRPC {
             func isOutdated() -> Bool {
                 ![sent.masters, []].contains(core.masters.memberNames)
                     || core.catalogAuthority != sent.catalogAuthority || core.siteWords != sent.site
+                    || core.hasThirdServer != sent.hasThirdServer_p
                     || core.shared.withLock { $0.topology.drainedDirectories(of: greeted.server) }
                         != Set(sent.closedDirectories)
             }
@@ -267,6 +269,17 @@ extension MasterRPC {
         return .with { $0.replication = committed.description }
     }
 
+    func requestLease(request: MasterPb_LeaseRequest, context: ServerContext) async throws
+        -> MasterPb_LeaseResponse
+    {
+        try await core.awaitCatalog()
+        let lease = LeaseRequest(
+            volume: request.volumeID, directory: DirectoryID(bits: request.directory),
+            authority: request.catalogAuthority)
+        let isMember = try? await core.executor?.confirm(lease)
+        return .with { $0.isMember = isMember ?? false }
+    }
+
     /// Requires admin permission, unless the caller is the host of the volume server at `url`.
     private func admit(_ context: ServerContext, orServerAt url: String) throws {
         let host = core.shared.withLock { $0.topology.server(at: url)?.link.host }
@@ -291,6 +304,8 @@ extension MasterCore {
         shared.withLock { $0.leader?.environment == nil ? nil : $0.topology.catalog.authority }
             ?? consensus.state.catalog.authority
     }
+
+    fileprivate var hasThirdServer: Bool { consensus.state.catalog.hasThirdServer }
 
     fileprivate var siteWords: [UInt64] { shared.withLock { $0.topology.catalog.site.state }.words }
 
@@ -327,6 +342,7 @@ extension MasterCore {
             $0.catalogAuthority = catalogAuthority
             $0.acceptsDeltas = true
             $0.site = siteWords
+            $0.hasThirdServer_p = hasThirdServer
             guard let gateway = configuration.metricsGateway else { return }
             $0.metricsAddress = gateway.url
             $0.metricsIntervalSeconds = UInt32(gateway.intervalSeconds)

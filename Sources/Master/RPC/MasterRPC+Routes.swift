@@ -24,6 +24,9 @@ extension MasterRPC {
             routes.bidirectional(
                 MasterPb_Seaweed.sendHeartbeat, limit: MasterRPC.heartbeatEntryLimit,
                 MasterRPC.offLoop(on: globalConcurrentExecutor, sendHeartbeat))
+            routes.unary(MasterPb_Seaweed.requestLease) {
+                try await requestLease(request: $0, context: $1)
+            }
         }
         routes.requiring(.admin, registerAdministration)
         routes.requiring(.admin, SiteRPC(master: self).register)

@@ -42,6 +42,16 @@ extension RemoteVolumeServer: VolumeServerPeer {
         ).version
     }
 
+    func answersPing(within timeout: Duration) async -> Bool {
+        do {
+            _ = try await channels.call(
+                address, timeout: timeout, VolumeServerPb_VolumeServer.ping, .init())
+            return true
+        } catch {
+            return error.kind != .unreachable
+        }
+    }
+
     func stat(_ key: NeedleKey, in volume: VolumeName) async -> FileStatus {
         await ReplicaReader(address: address, channels: channels).stat(
             key, in: volume, verifiesTiered: true)

@@ -48,6 +48,8 @@ public struct MasterConfiguration: Sendable {
     /// Seconds for which automatic jobs keep deleted files, so that a mistake can be undone.
     package var vacuumDelaySeconds = MasterConfiguration.usualVacuumDelaySeconds
     package static let usualVacuumDelaySeconds = 86_400
+    /// Whether an upload is refused instead of getting one replica fewer while a server is away.
+    package var requiresAllReplicas = false
     package var maintenanceEffort = MaintenanceEffort.normal
     /// Seconds that a volume may be under-replicated before it is repaired; 0 disables automatic
     /// repair.

@@ -1,3 +1,4 @@
+import Cluster
 import Allocation
 import HTTPClient
 import HTTPServer
@@ -178,6 +179,10 @@ public final class MasterService: Sendable {
     /// From then until shutdown, this master forwards requests that need the leader. This method is
     /// idempotent.
     public func handOver() async {
+        // The next leader must not wait for a volume server that has just left, as this machine's has.
+        if core.consensus.raftStatus.membership.members.count > 1 {
+            await core.executor?.awaitDirectoryRows(within: .milliseconds(500))
+        }
         await core.consensus.shutdown(
             grace: MasterService.handOverTime + min(core.extraWait, MasterService.slowHandOverTime))
     }

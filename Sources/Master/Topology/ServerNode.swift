@@ -29,8 +29,9 @@ package struct ServerNode: ProtocolPeer {
     /// Whether the server is shutting down; it then reports no volumes.
     package private(set) var isLeaving = false
     package private(set) var level = ProtocolLevel.basic
-    /// Seconds since its last heartbeat.
+    /// Seconds since its last heartbeat; a missed ping raises them to ``silenceLimit``.
     var silentSeconds = 0
+    private(set) var heartbeatCount: UInt64 = 0
     /// Whether a heartbeat is queued on the master; that wait does not count as silence.
     var hasWaitingHeartbeat = false
     /// The ``Catalog/authority`` last sent to the server, which needs it to accept directives.
@@ -154,6 +155,7 @@ package struct ServerNode: ProtocolPeer {
         }
         level = heartbeat.level
         silentSeconds = 0
+        heartbeatCount += 1
         directories = server.directories
         disks = server.disks
         hostID = server.hostID
@@ -234,6 +236,13 @@ package struct ServerNode: ProtocolPeer {
         let taken = takenSlots(diskType) + (pending[diskType] ?? 0)
         let room = ServerNode.placementLimit - pending.values.reduce(volumes.count, +)
         return max(0, min((maxVolumes[diskType] ?? 0) - (needsSlot ? taken : 0), room))
+    }
+
+    /// Returns whether a slot is free, or is only reserved for a volume that is being created.
+    func hasSlotSoon(_ diskType: String) -> Bool {
+        guard let most = maxVolumes[diskType], (pending[diskType] ?? 0) > 0, !isLeaving, !isSilent
+        else { return free(diskType) > 0 }
+        return takenSlots(diskType) < most
     }
 
     /// Returns the number of slots that full replicas and shards take.

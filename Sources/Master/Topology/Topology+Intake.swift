@@ -97,6 +97,7 @@ extension Topology {
     /// Withdraws the measures of ``AssignFallbacks``, so that assigns try the usual way again.
     mutating func endFallbacks() {
         collections.endDiversions(now: now)
+        endReductions()
         for index in layouts.indices where !layouts[index].closed.reopened.isEmpty {
             let hasSuccessor = layouts[index].roomy > 0
             for id in layouts[index].closed.endReopening(hasSuccessor: hasSuccessor) { refresh(id) }

@@ -161,10 +161,9 @@ extension Topology {
     }
 
     /// Returns whether too few servers have a free slot for a new volume, although enough may exist.
-    func lacksSlots(for layout: LayoutKey) -> Bool {
-        let open = servers.values.count { $0.free(layout.diskType) > 0 }
-        return open == 0
-            || (open < layout.replication.copies && whyImpossible(layout.replication) == nil)
+    func lacksSlots(for plan: GrowthPlan) -> Bool {
+        let open = servers.values.count { $0.free(plan.layout.diskType) > 0 }
+        return open == 0 || (open < plan.placement.copies && whyImpossible(plan.placement) == nil)
     }
 
     /// The servers, sorted by data center, rack and address.

@@ -55,6 +55,10 @@ package struct Topology {
     package internal(set) var now: UInt64 = 0
     /// The layouts for which no volume could be created, so that status can look for the cause.
     var failedGrowths = RecentEvents<LayoutKey>()
+    /// Whether a layout may go on with one replica fewer; see ``ReducedPlacement``.
+    package internal(set) var allowsFewerReplicas = true
+    /// The layouts that do so, each with the Unix second at which it last had to.
+    var reducedLayouts: [LayoutKey: UInt64] = [:]
     /// Whether ``collections`` has counted the servers that reported in the warm-up.
     var hasCountedCollections = false
     /// The volumes for which a job has blocked assigns, each with the kind of that job.

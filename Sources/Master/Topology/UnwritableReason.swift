@@ -110,6 +110,7 @@ extension Topology {
             return .twiceOnServer(server: member.server.url, directories: directories)
         }
         if set.isAssignable { return nil }
+        if reducedLayouts[LayoutKey(first.info)] != nil, set.isAssignableWithOneFewer { return nil }
         let urls = members.map(\.server.url)
         if !set.isWhole {
             return .missingReplicas(have: urls, want: max(set.wanted, set.row.members.count))

@@ -166,7 +166,7 @@ extension Topology {
             volume: set.id, isCrowded: intake.isNearlyFull || intake.closure != nil,
             remaining: Int64(clamping: intake.sizeLimit) - Int64(clamping: intake.size),
             averageFile: files > 0 ? Int64(clamping: intake.size / files) : 0,
-            servers: ServerList(set.members.map { $0.server.key }),
+            servers: ServerList(set.responsive.map { $0.server.key }),
             closesAt: intake.closesAt ?? .max, demand: intake.demand)
     }
 }

@@ -192,9 +192,20 @@ public final class ClientCall: BodySink {
         !isPaused && now > deadline && !(awaitsClient && connection?.isWritable == true)
     }
 
-    func timeOut() {
-        fail(.timedOut(address, seconds: request.timeout.components.seconds))
+    func timeOut(after time: Duration) {
+        fail(.timedOut(address, seconds: time.components.seconds))
     }
+
+    /// Whether the call waits for its server, and gives up early if that is silent.
+    var isWatched: Bool { request.silenceTimeout != nil && !isOver && !isPaused }
+
+    /// Returns how long the call has made no progress.
+    func quietTime(_ now: ContinuousClock.Instant) -> Duration {
+        now - (deadline - request.timeout)
+    }
+
+    /// Fails a call that has not left, because its server is silent.
+    func failUnsent() { fail(.connect(address, reason: "it answers no ping")) }
 
     // MARK: Response
 

@@ -12,7 +12,11 @@ final class ClientConnection: ConnectionEvents {
     private(set) var isOpen = true
     /// The received bytes that are not parsed yet.
     private var pending = ByteBuffer()
-    private var call: ClientCall?
+    private(set) var call: ClientCall?
+    /// When the server last sent bytes, or was seen to take some.
+    private var activeAt: ContinuousClock.Instant?
+    /// The bytes that the server had acknowledged at the last look during this call.
+    private var acknowledged: UInt64?
     private var head: ResponseHead?
     private var remaining: UInt64 = 0
     private var decoder = ChunkedDecoder()
@@ -54,6 +58,7 @@ final class ClientConnection: ConnectionEvents {
         requests += 1
         isInFlight = true
         hasReceivedBytes = false
+        acknowledged = nil
         head = nil
         let check = call.request.identity.flatMap { peer.header(expecting: $0) }
         awaitsIdentity = check != nil
@@ -87,10 +92,31 @@ final class ClientConnection: ConnectionEvents {
         let isGone =
             hasMoved && call.request.identity != nil && peer.isQuiet && connection.isReading
         guard isGone || call.isLate(now) else { return }
-        self.call = nil
+        abort {
+            if isGone { $0.fail(.closed(address)) } else { $0.timeOut(after: $0.request.timeout) }
+        }
+    }
+
+    /// Closes this connection and the idle ones to its server, and has `fail` end the current call.
+    func abort(_ fail: (ClientCall) -> Void) {
+        guard let call = call.take() else { return }
         close()
         pool.closeIdle(to: address)
-        if isGone { call.fail(.closed(address)) } else { call.timeOut() }
+        fail(call)
+    }
+
+    /// Returns when the server has last shown that it runs.
+    ///
+    /// On a slow link, a request can take seconds to leave the kernel, and holds up a ping meanwhile.
+    /// The kernel of a frozen server acknowledges bytes too, but only until its buffer is full.
+    func lastSignOfLife(_ now: ContinuousClock.Instant) -> ContinuousClock.Instant? {
+        guard let call, call.isWatched, call.quietTime(now) >= SilenceWatch.requestWait else {
+            return activeAt
+        }
+        let count = connection.delivery.acknowledged
+        if let acknowledged, count > acknowledged { activeAt = now }
+        acknowledged = count
+        return activeAt
     }
 
     private func moved() {
@@ -106,11 +132,10 @@ final class ClientConnection: ConnectionEvents {
             peer.noteAccepted(expecting: identity, statement: head.header(IdentityHeader.accepted))
             return true
         }
-        self.call = nil
-        close()
-        pool.closeIdle(to: address)
-        call.fail(
-            .connect(address, reason: peer.noteRefused(expecting: identity, statement: other)))
+        abort {
+            $0.fail(
+                .connect(address, reason: peer.noteRefused(expecting: identity, statement: other)))
+        }
         return false
     }
 
@@ -122,6 +147,7 @@ final class ClientConnection: ConnectionEvents {
 
     func received(_ bytes: ByteBuffer) {
         hasReceivedBytes = true
+        activeAt = pool.loop.now
         peer.noteInput()
         if pending.readableBytes > 0 {
             pending.discardReadBytes()

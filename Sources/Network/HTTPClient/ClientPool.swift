@@ -15,17 +15,24 @@ final class ClientPool {
     let loop: Loop
     let limits: HTTPClient.Limits
     private let tls: TLSEndpoint?
+    private let silence: SilenceWatch?
     private var lanes: [String: Lane] = [:]
     private var active: [ObjectIdentifier: ClientConnection] = [:]
+    /// The calls whose connections are being opened.
+    private var dialing: [ObjectIdentifier: ClientCall] = [:]
     private var sweeper: LoopTimer?
+    private var isWatching = false
     private var isShutDown = false
 
     /// How long an idle connection counts as fresh enough for a request that cannot be retried.
     private static let fresh = Duration.seconds(1)
     /// The interval between timeout checks.
     private static let sweepInterval = Duration.milliseconds(500)
+    /// The interval between checks of the calls that have a ``ClientRequest/silenceTimeout``.
+    private static let watchInterval = Duration.milliseconds(100)
 
-    init(loop: Loop, limits: HTTPClient.Limits, tls: TLSEndpoint?) {
+    init(loop: Loop, limits: HTTPClient.Limits, tls: TLSEndpoint?, silence: SilenceWatch?) {
+        self.silence = silence
         self.tls = tls
         self.loop = loop
         self.limits = limits
@@ -36,6 +43,10 @@ final class ClientPool {
         guard !isShutDown else { return call.fail(.cancelled(call.address)) }
         startSweeping()
         let address = call.address
+        if call.request.silenceTimeout != nil, let silence {
+            guard !silence.isSilent(address, now: loop.now) else { return call.failUnsent() }
+            startWatching(silence)
+        }
         if let idle = takeIdle(for: call) {
             if call.mayReuse { return start(call, on: idle) }
             // Start the call later, because starting it may ask the caller for the request body,
@@ -90,7 +101,9 @@ final class ClientPool {
             }
         }
         let host = (limits.tunnel?.proxy ?? place).host
+        dialing[ObjectIdentifier(call)] = call
         dial(place) { [self] result in
+            dialing[ObjectIdentifier(call)] = nil
             switch result {
             case .success(let connection) where call.isOver || isShutDown:
                 call.fail(.cancelled(call.address))
@@ -175,9 +188,47 @@ final class ClientPool {
             }
             guard lane.waiting.contains(where: { $0.isLate(now) }) else { continue }
             lanes[address]?.waiting.removeAll { $0.isLate(now) }
-            for call in lane.waiting where call.isLate(now) { call.timeOut() }
+            for call in lane.waiting where call.isLate(now) {
+                call.timeOut(after: call.request.timeout)
+            }
         }
         if !lanes.isEmpty { startSweeping() }
+    }
+
+    private func startWatching(_ silence: SilenceWatch) {
+        guard !isWatching else { return }
+        isWatching = true
+        loop.after(ClientPool.watchInterval) { [self] in
+            isWatching = false
+            if !isShutDown, watch(silence) { startWatching(silence) }
+        }
+    }
+
+    /// Has the servers pinged that keep calls waiting, and fails the calls to silent ones.
+    ///
+    /// - Returns: Whether any call has a ``ClientRequest/silenceTimeout``.
+    private func watch(_ silence: SilenceWatch) -> Bool {
+        let now = loop.now
+        let connections = Array(active.values) + lanes.values.flatMap(\.idle)
+        var signs: [String: ContinuousClock.Instant] = [:]
+        for connection in connections {
+            guard let time = connection.lastSignOfLife(now) else { continue }
+            signs[connection.address] = max(time, signs[connection.address] ?? time)
+        }
+        for (address, time) in signs { silence.noteSignOfLife(from: address, at: time) }
+        let unsent = (dialing.values + lanes.values.flatMap(\.waiting)).filter(\.isWatched)
+        let sent = connections.compactMap(\.call).filter(\.isWatched)
+        let waiting = (unsent + sent).filter { $0.quietTime(now) >= SilenceWatch.requestWait }
+        for address in Set(waiting.map(\.address)) { silence.suspect(address, on: loop) }
+        for call in unsent where silence.isSilent(call.address, now: now) { call.failUnsent() }
+        for connection in connections {
+            guard let call = connection.call, let limit = call.request.silenceTimeout,
+                call.isWatched, call.quietTime(now) >= limit,
+                silence.isSilent(call.address, now: now)
+            else { continue }
+            connection.abort { $0.timeOut(after: $0.quietTime(now)) }
+        }
+        return !unsent.isEmpty || !sent.isEmpty
     }
 
     func shutdown() {

@@ -36,6 +36,10 @@ public struct ClientRequest {
     package var isSentOnce = false
     /// The inactivity timeout.
     public var timeout = Duration.seconds(30)
+    /// The shorter timeout that applies while the server answers no ping; `nil` sends none.
+    ///
+    /// A request that has not left yet then fails at once. Set this only if another server can take over.
+    package var silenceTimeout: Duration?
 
     /// The maximum number of redirects to follow; with 0, the caller gets the 3xx response.
     ///

@@ -40,24 +40,37 @@ public final class HTTPClient: Sendable {
     private let loops: Loops
     private let limits: Limits
     private let dialsAdvertisedAddresses: Bool
+    private let silence: SilenceWatch?
 
     /// Creates a client on `loops`; pass `nil` as `tls` for servers outside the cluster.
     ///
     /// With `dialsAdvertisedAddresses`, a request without a ``ClientRequest/identity`` is meant for
     /// the server that advertises the request's address.
-    public init(
+    public convenience init(
         loops: Loops, limits: Limits = Limits(), tls: TLSEndpoint? = .httpClient,
         dialsAdvertisedAddresses: Bool = false
     ) {
+        let pings = HTTPClient(
+            loops: loops, limits: limits, tls: tls, dialsAdvertisedAddresses: false, silence: nil)
+        self.init(
+            loops: loops, limits: limits, tls: tls,
+            dialsAdvertisedAddresses: dialsAdvertisedAddresses, silence: SilenceWatch(pings: pings))
+    }
+
+    private init(
+        loops: Loops, limits: Limits, tls: TLSEndpoint?, dialsAdvertisedAddresses: Bool,
+        silence: SilenceWatch?
+    ) {
+        self.silence = silence
         self.dialsAdvertisedAddresses = dialsAdvertisedAddresses
         self.limits = limits
         self.loops = loops
-        pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls) }
+        pools = PerLoop(loops) { ClientPool(loop: $0, limits: limits, tls: tls, silence: silence) }
         clientPools = PerLoop(loops) {
             var own = limits
             own.connections = limits.clientConnections
             own.waiting = limits.clientsWaiting
-            return ClientPool(loop: $0, limits: own, tls: tls)
+            return ClientPool(loop: $0, limits: own, tls: tls, silence: silence)
         }
     }
 
@@ -103,6 +116,7 @@ public final class HTTPClient: Sendable {
 
     /// Closes every connection, failing current and future requests.
     public func shutdown() {
+        silence?.shutdown()
         for loop in loops.all {
             loop.execute { [pools, clientPools] in
                 pools[loop].shutdown()

@@ -8,6 +8,8 @@ package struct LeaderRequest: Sendable {
         /// Replaces a bucket's `finding`. Without a bucket, it announces a `gateway`, and returns the
         /// buckets that have findings, with a `key` that changes with each election.
         case report
+        /// Returns a few volume servers that are up; leaders of release 0.6 lack this.
+        case sample
         /// Returns a bucket's names volume with its servers.
         case find
         /// Like `find`, but first creates the names volume if there is none.

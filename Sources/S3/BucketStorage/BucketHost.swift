@@ -49,6 +49,7 @@ package final class BucketHost: Sendable {
         do {
             if volume.kind.holdsNames {
                 try requireCurrent(volume)
+                guard await replicas.leases.cover(volume) else { throw lackOfLease(volume) }
                 if !isKnownAsMarked(volume) { try await requireNames(for: request, in: volume) }
             }
             return try await perform(request.operation, in: volume, submit)
@@ -66,6 +67,7 @@ package final class BucketHost: Sendable {
         switch operation {
         case .read(let key):
             if let record = try await record(key, in: volume) { reply.records = [record] }
+            if reply.records.isEmpty { try await requireUndeleted(volume) }
         case .readOlder(let key, let seconds):
             // The age counts from the latest time at which the record can really have been stored.
             reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
@@ -88,6 +90,7 @@ package final class BucketHost: Sendable {
             reply = try await indexes.list(query, in: volume)
             // The replica may have been excluded while the listing waited for its index.
             try requireCurrent(volume)
+            if reply.names.isEmpty { try await requireUndeleted(volume) }
         case .writeFile(let key, let cookie, let bytes):
             if !isKnownAsMarked(volume) || !confirmed.withLock({ $0.contains(volume.id) }) {
                 try await mark(volume, submit)
@@ -131,6 +134,24 @@ package final class BucketHost: Sendable {
         else { return }
         throw BucketError(
             .unavailable, "this replica of volume \(volume.id) is not known to be current")
+    }
+
+    private func lackOfLease(_ volume: Volume) -> BucketError {
+        BucketError(
+            .unavailable,
+            "neither another replica of volume \(volume.id) nor the leader confirms that this one is current"
+        )
+    }
+
+    /// Throws if the bucket may have been deleted, and created anew with the names that this replica lacks.
+    ///
+    /// A deletion needs the seal on every member, but does not wait for leases.
+    private func requireUndeleted(_ volume: Volume) async throws {
+        guard !volume.isKnownToLack(RecordKey.seal),
+            try await environment.run(in: volume, { try volume.isLive(RecordKey.seal) }),
+            await !replicas.leases.isConfirmedByLeader(volume)
+        else { return }
+        throw BucketError(.unavailable, "the bucket of volume \(volume.id) is being deleted")
     }
 
     /// Throws unless a name that the replica lacks does not exist.

@@ -1,4 +1,4 @@
-import BucketMessages
+package import BucketMessages
 import Locks
 import Model
 
@@ -25,6 +25,8 @@ package final class BucketCache: Sendable {
         var spareIDs: [VolumeID: (next: FileID?, count: UInt64, until: Duration)] = [:]
         /// The number of background deletions that are running.
         var cleanups = 0
+        /// How often ``awaitCleanups(in:)`` has stored the counts of undeleted chunks.
+        var finalStores = 0
     }
 
     private static let entryLimit = 1 << 17
@@ -37,6 +39,7 @@ package final class BucketCache: Sendable {
     private static let cleanupLimit = 16_384
 
     package let settings: BucketSettings
+    package let undeleted = UndeletedChunks()
     private let state = Mutex(State())
 
     package init(_ settings: BucketSettings) { self.settings = settings }
@@ -59,6 +62,21 @@ package final class BucketCache: Sendable {
             state.places[subject] = place
         }
         return place
+    }
+
+    /// Returns requests that read from a few known buckets, each from another server.
+    package func sampleReads(count: Int) -> [(request: HostRequest, server: String)] {
+        state.withLock { state in
+            var reads: [(request: HostRequest, server: String)] = []
+            for case (.names(let bucket), let place) in state.places {
+                let request = HostRequest(.read(RecordKey.descriptor), in: place.volume, of: bucket)
+                for server in place.servers where !reads.contains(where: { $0.server == server }) {
+                    reads.append((request, server))
+                    if reads.count == count { return reads }
+                }
+            }
+            return reads
+        }
     }
 
     func forget(_ subject: Subject) { state.withLock { $0.places[subject] = nil } }
@@ -114,27 +132,41 @@ package final class BucketCache: Sendable {
 
     // MARK: Cleanups
 
-    /// Waits briefly for the deletions that go on after their request's response.
+    /// Waits briefly for the deletions that go on after their request's response, and leaves the rest to a sweep.
     package func awaitCleanups(in environment: any BucketEnvironment) async {
+        let stores = state.withLock { $0.finalStores }
+        await wait(in: environment) { state.withLock { $0.cleanups == 0 } }
+        environment.spawn {
+            await self.undeleted.store(environment, self, isStopping: true)
+            self.state.withLock { $0.finalStores += 1 }
+        }
+        await wait(in: environment) { state.withLock { $0.finalStores > stores } }
+    }
+
+    private func wait(in environment: any BucketEnvironment, until isOver: () -> Bool) async {
         let deadline = environment.now + Self.cleanupGrace
-        while state.withLock({ $0.cleanups }) > 0, environment.now < deadline,
+        while !isOver(), environment.now < deadline,
             (try? await environment.sleep(.milliseconds(10))) != nil
         {}
     }
 
     /// Runs work in the background; if it fails, or too much is running, a sweep makes up for it.
+    ///
+    /// - Returns: Whether the work has begun.
+    @discardableResult
     func cleanUp(
         in environment: any BucketEnvironment, _ work: @escaping @Sendable () async throws -> Void
-    ) {
+    ) -> Bool {
         let hasRoom = state.withLock { state in
             guard state.cleanups < Self.cleanupLimit else { return false }
             state.cleanups += 1
             return true
         }
-        guard hasRoom else { return }
+        guard hasRoom else { return false }
         environment.spawn {
             try? await work()
             self.state.withLock { $0.cleanups -= 1 }
         }
+        return true
     }
 }

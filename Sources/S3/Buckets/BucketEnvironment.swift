@@ -7,7 +7,10 @@ package protocol BucketEnvironment: Sendable {
     /// Sends a request to a volume server, at most once unless it is repeatable.
     ///
     /// A request that may have arrived, but got no response, fails as ``BucketError/Kind/unknown``.
-    func send(_ request: HostRequest, to server: String, timeout: Duration)
+    /// `silenceTimeout` applies instead of `timeout` while the server answers no ping.
+    func send(
+        _ request: HostRequest, to server: String, timeout: Duration, silenceTimeout: Duration?
+    )
         async throws(BucketError) -> HostReply
     func sleep(_ duration: Duration) async throws(BucketError)
     /// Starts work for which the caller does not wait.

@@ -20,15 +20,19 @@ package final class BucketHandle: Sendable {
         began = environment.now
     }
 
+    /// Creates a handle that is tied to the names volume `id`.
+    convenience init(
+        _ name: BucketName, id: VolumeID, _ environment: any BucketEnvironment, _ cache: BucketCache
+    ) {
+        self.init(name, environment, cache)
+        tiedVolume.withLock { $0 = id }
+    }
+
     /// The names volume, or 0 before the first response.
     var id: VolumeID { tiedVolume.withLock { $0 } }
 
     /// Returns the same bucket for a new request, whose time limit begins now.
-    func renewed() -> BucketHandle {
-        let new = BucketHandle(name, environment, cache)
-        new.tiedVolume.withLock { $0 = id }
-        return new
-    }
+    func renewed() -> BucketHandle { BucketHandle(name, id: id, environment, cache) }
 
     var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }
 
@@ -54,7 +58,8 @@ package final class BucketHandle: Sendable {
             var errors: [BucketError] = []
             for server in cache.ordered(place.servers, now: environment.now) {
                 do {
-                    let reply = try await send(operation, in: place.volume, to: server)
+                    let reply = try await send(
+                        operation, in: place.volume, to: server, hasOthers: place.servers.count > 1)
                     if data == nil { tiedVolume.withLock { $0 = place.volume } }
                     return reply
                 } catch {
@@ -80,16 +85,19 @@ package final class BucketHandle: Sendable {
         }
     }
 
-    /// Sends a request to one server.
-    func send(_ operation: HostRequest.Operation, in volume: VolumeID, to server: String)
-        async throws(BucketError) -> HostReply
-    {
+    /// Sends a request to one server, which is given up early if it is silent and the volume `hasOthers`.
+    func send(
+        _ operation: HostRequest.Operation, in volume: VolumeID, to server: String,
+        hasOthers: Bool = false
+    ) async throws(BucketError) -> HostReply {
         // The clock is read just before a record leaves, so that no retry can outlast a sweep's wait.
         // Only `extents` can be new; a part's `replaced` ones are in the record that it replaces.
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
         do {
             return try await environment.send(
-                HostRequest(operation, in: volume, of: name), to: server, timeout: operation.timeout
+                HostRequest(operation, in: volume, of: name), to: server,
+                timeout: operation.timeout,
+                silenceTimeout: hasOthers ? operation.silenceTimeout : nil
             )
         } catch {
             guard error.kind == .unknown, operation.isRepeatable else { throw error }
@@ -139,8 +147,11 @@ package final class BucketHandle: Sendable {
 }
 
 extension HostRequest.Operation {
-    /// How long one server may stay silent; a change may have to wait for a new epoch.
+    /// How long one server may take; a change may have to wait for a new epoch.
     fileprivate var timeout: Duration { if case .read = self { .seconds(5) } else { .seconds(15) } }
+
+    /// How long a server that answers no ping is waited for; giving up a change fails its request.
+    fileprivate var silenceTimeout: Duration { isRepeatable ? .zero : .seconds(6) }
 
     /// For how long the servers are tried again.
     fileprivate var retryLimit: Duration {

@@ -38,6 +38,8 @@ struct Census {
     private(set) var unusedCount = 0
     /// The keys of the first unused files, by volume.
     private(set) var unused: [VolumeID: [NeedleKey]] = [:]
+    /// The number of unused files beyond the limit of ``unused``.
+    var unlistedCount: Int { unused.values.reduce(unusedCount) { $0 - $1.count } }
 
     /// Takes the census; `isDoomed` names the parts whose records are going to be removed.
     init(of bucket: BucketHandle, isDoomed: (NeedleKey) -> Bool = { _ in false }) async throws {

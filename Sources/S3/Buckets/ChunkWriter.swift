@@ -138,7 +138,7 @@ struct ChunkWriter {
                 // An extent of one byte stands for the one chunk.
                 var failed = Extent(first: id, chunkBits: 0)
                 failed.size = 1
-                bucket.free([failed])
+                bucket.free([failed], mayNotExist: true)
                 bucket.cache.dropIDs(for: bucket.id)
                 spareIDs = 0
                 try await retries.pause(after: error)
@@ -173,18 +173,27 @@ extension BucketHandle {
     /// Deletes, in the background, chunks to which no record refers or can come to refer.
     ///
     /// A failure only wastes space until the next sweep, so a volume that does not answer is skipped.
-    func free(_ extents: [Extent], except kept: [Extent] = []) {
+    /// That sweep is told how many chunks to expect, except for those that `mayNotExist`.
+    func free(_ extents: [Extent], except kept: [Extent] = [], mayNotExist: Bool = false) {
         guard !extents.isEmpty else { return }
         let kept = Set(kept.map(\.first))
-        cache.cleanUp(in: environment) {
+        let unused = extents.filter { $0.size > 0 && !kept.contains($0.first) }
+        let undeleted = mayNotExist ? nil : cache.undeleted
+        let total = unused.reduce(0) { $0 + $1.keys.count }
+        undeleted?.begin(total, in: self)
+        let hasBegun = cache.cleanUp(in: environment) {
             var unreachable = Set<VolumeID>()
-            for extent in extents where extent.size > 0 && !kept.contains(extent.first) {
+            for extent in unused {
                 let id = extent.first
-                guard !unreachable.contains(id.volume) else { continue }
-                let reply = try? await self.call(
-                    .deleteFiles(Array(extent.keys), cookie: id.cookie), data: id.volume)
-                if reply == nil { unreachable.insert(id.volume) }
+                if !unreachable.contains(id.volume) {
+                    let reply = try? await self.call(
+                        .deleteFiles(Array(extent.keys), cookie: id.cookie), data: id.volume)
+                    if reply == nil { unreachable.insert(id.volume) }
+                }
+                undeleted?.end(
+                    extent.keys.count, in: self, hasFailed: unreachable.contains(id.volume))
             }
         }
+        if !hasBegun { undeleted?.end(total, in: self, hasFailed: true) }
     }
 }

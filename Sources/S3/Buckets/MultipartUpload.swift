@@ -194,7 +194,6 @@ package struct MultipartUpload: Sendable {
     ///
     /// Whatever an interruption leaves belongs to an ended upload, which the next sweep removes.
     private func cleanUp(_ closed: NameRecord?, keeping used: [Extent]) {
-        assert(closed?.kind != .openUpload, "the parts of an open upload stay")
         bucket.cache.cleanUp(in: bucket.environment) {
             let parts = try await storedParts()
             // A mirror's takeover or a restore can revive an upload whose chunks an object has already,

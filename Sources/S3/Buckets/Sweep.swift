@@ -9,7 +9,7 @@ import Model
 /// The initializer takes steps 1 and 2, and ``finish(isForced:)`` the others.
 package struct Sweep: Sendable {
     /// The number of unused files up to which no loss of names is suspected.
-    private static let harmlessCount = 100
+    static let harmlessCount = 100
     private static let deleteBatch = 1024
 
     package let bucket: BucketHandle
@@ -18,6 +18,8 @@ package struct Sweep: Sendable {
     /// The keys of the uploads that were closed or absent on all members, but had records.
     private let ended: Set<NeedleKey>
     private let notedAt: Duration
+    /// The ``SweepRecord/undeleted`` chunks from before the census, which has therefore seen them all.
+    private let undeleted: Range<Int>
 
     package var fileCount: Int { census.fileCount }
     package var unusedCount: Int { census.unusedCount }
@@ -27,6 +29,7 @@ package struct Sweep: Sendable {
     /// Notes what seems unused, and changes nothing.
     package init(_ bucket: BucketHandle) async throws {
         self.bucket = bucket
+        undeleted = (try? await SweepRecord(of: bucket))?.undeleted ?? 0..<0
         // 1. The ended uploads are noted. A scan is no snapshot: it can pass an upload's key just
         // before the upload begins, and then meet its parts. A second scan sees that upload's record.
         let first = try await Self.endedUploads(in: bucket)
@@ -52,12 +55,20 @@ package struct Sweep: Sendable {
 
     /// Waits, deletes what is still unused, and returns the number of those files.
     ///
-    /// Unless `isForced`, this throws if over 100 files and a hundredth of all are unused, as after a loss of names.
+    /// Unless `isForced`, this throws if over 100 files and a hundredth of all are unused without a known
+    /// cause, as after a loss of names.
     package func finish(isForced: Bool) async throws -> Int {
-        guard hasGarbage else {
-            try await noteEnd()
-            return 0
-        }
+        try await run(isForced: isForced).count
+    }
+
+    /// Also returns whether the bucket's record is known to name no loss of data.
+    private func run(isForced: Bool) async throws -> (count: Int, isClear: Bool) {
+        let count = hasGarbage ? try await deleteGarbage(isForced: isForced) : 0
+        let isClear = try await noteEnd(deleted: count)
+        return (count, isClear)
+    }
+
+    private func deleteGarbage(isForced: Bool) async throws -> Int {
         // 3. The wait outlasts every request that could still install a record for a noted file.
         let environment = bucket.environment
         let due = notedAt + bucket.cache.settings.sweepWait
@@ -75,21 +86,23 @@ package struct Sweep: Sendable {
                 try await bucket.call(.deleteFiles(Array(batch), cookie: nil), data: volume)
             }
         }
-        try await noteEnd()
         return doomed.reduce(0) { $0 + $1.keys.count }
     }
 
     /// Stores the time of this sweep, which also clears the *finding* that has stopped an earlier one.
     ///
     /// A finding of lost data goes only after a check of the whole bucket, for which this can throw.
-    private func noteEnd() async throws {
-        let finished = bucket.environment.newRecord(.finishedSweep)
+    /// Returns whether the record is known to name no such loss.
+    private func noteEnd(deleted: Int) async throws -> Bool {
         // Without the new record, the next sweep only comes sooner, and a finding stays. So neither a
         // failed read nor a full disk fails this one.
-        let last: NameRecord?
-        do { last = try await bucket.records.read(RecordKey.sweep) } catch { return }
-        if SweepRecord.finding(in: last) == .dataMissing { try await requireCheck() }
-        _ = try? await bucket.records.swap(RecordKey.sweep, from: last, to: finished)
+        guard let last = try? await SweepRecord(of: bucket) else { return false }
+        let hasLoss = last.storedFinding == .dataMissing
+        if hasLoss { try await requireCheck() }
+        // The files beyond a sweep's limit are left to the next one, which must still expect them.
+        let swept = census.unlistedCount == 0 ? undeleted.count : min(deleted, undeleted.count)
+        let isStored = (try? await last.finish(sweptUpTo: undeleted.lowerBound + swept)) ?? false
+        return isStored || !hasLoss
     }
 
     /// Throws unless a check passes, which also sees the losses that a census does not.
@@ -107,14 +120,11 @@ package struct Sweep: Sendable {
 
     /// Like ``finish(isForced:)``, but also tells `weed status` the outcome.
     package func finishAndReport(isForced: Bool) async throws -> Int {
-        let count = try await SweepRecord.watching(bucket) { try await finish(isForced: isForced) }
-        // Status shows the leader's copy of the finding, which `tell` replaces. The interval of zero
-        // asks only for the stored finding. A stored loss stays in status if this sweep could not read and clear it.
-        if let record = try? await SweepRecord(of: bucket),
-            record.finding(every: .zero) != .dataMissing
-        {
-            try? await SweepRecord.tell(nil, of: bucket)
+        let (count, isClear) = try await SweepRecord.watching(bucket) {
+            try await run(isForced: isForced)
         }
+        // Status shows the leader's copy of the finding, in which a loss stays until its record is cleared.
+        if isClear { try? await SweepRecord.tell(nil, of: bucket) }
         return count
     }
 
@@ -135,12 +145,15 @@ package struct Sweep: Sendable {
             (volume: volume, keys: keys.filter(Set(census.unused[volume] ?? []).contains))
         }
         let count = doomed.reduce(0) { $0 + $1.keys.count }
-        // The lists end at a limit, beyond which only the counts tell how many files are unused.
-        let unlisted = second.unusedCount - second.unused.values.reduce(0) { $0 + $1.count }
-        guard isForced || count + unlisted <= max(Self.harmlessCount, second.fileCount / 100) else {
+        let unlisted = second.unlistedCount
+        // A failed delete is recorded some seconds after it has left its chunk to the first census.
+        let recorded = (try? await SweepRecord(of: bucket))?.undeleted.upperBound ?? 0
+        let expected = max(recorded, undeleted.upperBound) - undeleted.lowerBound
+        let limit = expected + max(Self.harmlessCount, second.fileCount / 100)
+        guard isForced || count + unlisted <= limit else {
             throw BucketError(
                 .failed,
-                "\(count + unlisted) of its \(second.fileCount) files have no name, as after an outage or a loss of "
+                "\(count + unlisted) of its \(second.fileCount) files have no name, as after a crash or a loss of "
                     + "names; if no object is missing, delete them with `weed bucket sweep -force \(bucket.name)`",
                 finding: .sweepWaiting
             )

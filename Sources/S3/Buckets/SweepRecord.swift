@@ -8,6 +8,14 @@ package struct SweepRecord: Sendable {
     private static let findingHeader = "finding"
     /// The header of a running sweep with the time at which the last one has finished.
     private static let sinceHeader = "since"
+    /// The header with the number of chunks that gateways have ever failed to delete.
+    private static let undeletedHeader = "undeleted"
+    /// The header with the part of that number which sweeps have dealt with.
+    ///
+    /// Both numbers only grow, so that two sweeps at once do not subtract the same chunks twice.
+    private static let sweptHeader = "swept"
+    /// How often a change is tried while other gateways change the record.
+    private static let attempts = 5
 
     private let bucket: BucketHandle
     private let stored: NameRecord?
@@ -26,6 +34,13 @@ package struct SweepRecord: Sendable {
     /// When a sweep last finished, or else the bucket was created, in Unix milliseconds.
     private var finished: UInt64 { self[Self.sinceHeader].flatMap { UInt64($0) } ?? modified }
 
+    private func count(_ header: String) -> Int { self[header].flatMap { Int($0) } ?? 0 }
+    /// The positions, among all chunks that gateways have failed to delete, of those that may remain.
+    var undeleted: Range<Int> {
+        min(count(Self.sweptHeader), count(Self.undeletedHeader))..<count(Self.undeletedHeader)
+    }
+    var storedFinding: SweepFinding? { self[Self.findingHeader].flatMap(SweepFinding.init) }
+
     /// Returns the distance in either direction, so that a time in the future cannot stop sweeps for good.
     private func age(of time: UInt64) -> Duration {
         .milliseconds(Int64(bitPattern: bucket.environment.wallClock &- time).magnitude)
@@ -36,31 +51,72 @@ package struct SweepRecord: Sendable {
         // The limit leaves time for a sweep that fails, and for its retry.
         let limit = interval * 2 + bucket.cache.settings.sweepWait * 4
         let isOverdue = interval > .zero && age(of: finished) > limit
-        return Self.finding(in: stored) ?? (isOverdue ? .sweepOverdue : nil)
-    }
-
-    static func finding(in record: NameRecord?) -> SweepFinding? {
-        record?.headers.first { $0.name == findingHeader }.flatMap {
-            SweepFinding(rawValue: $0.value)
-        }
+        return storedFinding ?? (isOverdue ? .sweepOverdue : nil)
     }
 
     /// Returns whether the bucket is due, and if so tells the other gateways that this one sweeps it.
     package func claim(every interval: Duration) async throws -> Bool {
         // A sweep that has failed, or whose gateway has stopped, is tried again sooner.
         let retry = min(interval, bucket.cache.settings.sweepWait * 2)
-        guard age(of: modified) >= (stored?.kind == .runningSweep ? retry : interval) else {
-            return false
+        let isRunning = stored?.kind == .runningSweep
+        if age(of: modified) < (isRunning ? retry : interval) {
+            // An early sweep waits for the end of the outage, during which it would only fail.
+            guard !isRunning, undeleted.count > Sweep.harmlessCount,
+                (try? await bucket.requireHealthy()) != nil
+            else { return false }
         }
         var new = bucket.environment.newRecord(.runningSweep)
-        new.headers = headers(with: finding(every: .zero))
+        new.headers = headers(with: storedFinding, undeleted: undeleted)
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
     /// Returns the headers of the next record, which keeps the time of the last finished sweep.
-    private func headers(with finding: SweepFinding?) -> [ObjectHeader] {
-        [ObjectHeader(Self.sinceHeader, "\(finished)")]
+    private func headers(with finding: SweepFinding?, undeleted: Range<Int>) -> [ObjectHeader] {
+        [ObjectHeader(Self.sinceHeader, "\(finished)")] + Self.headers(of: undeleted)
             + (finding.map { [ObjectHeader(Self.findingHeader, $0.rawValue)] } ?? [])
+    }
+
+    private static func headers(of undeleted: Range<Int>) -> [ObjectHeader] {
+        guard undeleted.upperBound > 0 else { return [] }
+        return [
+            ObjectHeader(undeletedHeader, "\(undeleted.upperBound)"),
+            ObjectHeader(sweptHeader, "\(undeleted.lowerBound)"),
+        ]
+    }
+
+    /// Replaces the record without moving the next sweep; returns `false` if it has changed meanwhile.
+    private func replace(finding: SweepFinding?, undeleted: Range<Int>) async throws -> Bool {
+        var new = bucket.environment.newRecord(stored?.kind ?? .finishedSweep)
+        new.modified = modified
+        new.headers = headers(with: finding, undeleted: undeleted)
+        return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
+    }
+
+    /// Records that a gateway has failed to delete `count` more chunks.
+    static func add(undeleted count: Int, to bucket: BucketHandle) async throws {
+        for _ in 0..<attempts {
+            let old = try await SweepRecord(of: bucket)
+            let undeleted = old.undeleted.lowerBound..<old.undeleted.upperBound + count
+            if try await old.replace(finding: old.storedFinding, undeleted: undeleted) { return }
+        }
+        throw BucketError(.unavailable, "other gateways keep changing the record of the sweeps")
+    }
+
+    /// Records the end of a sweep that has dealt with the ``undeleted`` chunks before `position`.
+    ///
+    /// This clears the finding, but none that has appeared meanwhile. Returns whether it was stored.
+    func finish(sweptUpTo position: Int) async throws -> Bool {
+        var old = self
+        for _ in 0..<Self.attempts where old.storedFinding == storedFinding {
+            var new = bucket.environment.newRecord(.finishedSweep)
+            let swept = min(max(position, old.undeleted.lowerBound), old.undeleted.upperBound)
+            new.headers = Self.headers(of: swept..<old.undeleted.upperBound)
+            if try await bucket.records.swap(RecordKey.sweep, from: old.stored, to: new) {
+                return true
+            }
+            old = try await SweepRecord(of: bucket)
+        }
+        return false
     }
 
     /// Runs a step of a sweep, and records the finding that stops it.
@@ -89,13 +145,9 @@ package struct SweepRecord: Sendable {
         async
     {
         guard let old = try? await SweepRecord(of: bucket) else { return }
-        let finding = decide(old.finding(every: .zero))
-        if finding != old.finding(every: .zero) {
-            var new = bucket.environment.newRecord(old.stored?.kind ?? .finishedSweep)
-            // A finding must not move the next sweep.
-            new.modified = old.modified
-            new.headers = old.headers(with: finding)
-            _ = try? await bucket.records.swap(RecordKey.sweep, from: old.stored, to: new)
+        let finding = decide(old.storedFinding)
+        if finding != old.storedFinding {
+            _ = try? await old.replace(finding: finding, undeleted: old.undeleted)
         }
         try? await tell(finding, of: bucket)
     }

@@ -76,7 +76,7 @@ extension ClusterLink.OnLoop {
     /// Returns why a server cannot be used.
     ///
     /// The probe is an empty request, for which a server that admits the gateway returns 400.
-    private func failure(of server: String) async -> String? {
+    func failure(of server: String) async -> String? {
         let result = await withCheckedContinuation { continuation in
             let head = ClientRequest.head(
                 "POST", HostRequest.path, to: server, headers: [("Content-Length", "0")])
@@ -121,7 +121,9 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         return reply
     }
 
-    package func send(_ request: HostRequest, to server: String, timeout: Duration)
+    package func send(
+        _ request: HostRequest, to server: String, timeout: Duration, silenceTimeout: Duration?
+    )
         async throws(BucketError) -> HostReply
     {
         if let neighbor = link.neighbor, neighbor.url == server {
@@ -131,6 +133,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
             var message = ClientRequest(
                 request, to: server, signedWith: link.access.policy.gatewayTokens)
             message.timeout = timeout
+            message.silenceTimeout = silenceTimeout
             link.http.send(message, on: loop) { continuation.resume(returning: $0) }
         }
         switch result {

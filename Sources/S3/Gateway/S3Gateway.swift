@@ -14,6 +14,7 @@ package final class S3Gateway: RequestHandler {
     private let shared: CallContext.Shared
     private let domains: [String]
     private let metrics = GatewayMetrics()
+    private let readiness: Readiness
     private let keys: Mutex<KeyRing>
 
     /// Creates a gateway; a request to a host below one of `domains` names its bucket there.
@@ -25,6 +26,7 @@ package final class S3Gateway: RequestHandler {
         shared = CallContext.Shared(
             cache: cache, images: images, memory: TransferMemory(limit: transferBytes),
             failures: FailureLog(logger))
+        readiness = Readiness(cache)
         self.keys = Mutex(keys)
         self.domains = domains.map { $0.lowercased() }.sorted { $0.count > $1.count }
     }
@@ -92,7 +94,7 @@ package final class S3Gateway: RequestHandler {
     ) -> S3Response {
         var error = error
         shared.failures.note(error, of: request, by: context?.signer)
-        // The text names the cluster's servers, which are no business of a stranger.
+        // The text names the cluster's servers, which an anonymous caller must not learn.
         if error.isOutage, context?.signer == nil {
             error.message = "the gateway's log has the reason"
         }
@@ -130,9 +132,14 @@ package final class S3Gateway: RequestHandler {
         }
         // SeaweedFS's gateway has the same health checks.
         if context.signer == nil, [.listObjects, .headBucket].contains(operation),
-            !request.hasQuery, ["/healthz", "/status"].contains(request.path)
+            !request.hasQuery, ["/healthz", "/status", "/readyz"].contains(request.path)
         {
-            return S3Response()
+            guard request.path == "/readyz", await !readiness.isReady(context.cluster) else {
+                return S3Response()
+            }
+            throw S3Error(
+                .serviceUnavailable, "this gateway reaches neither the leader nor a current replica"
+            )
         }
         let call = context.call
         do {

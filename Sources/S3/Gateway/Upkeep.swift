@@ -8,6 +8,7 @@ import Sockets
 package struct Upkeep: Sendable {
     /// The number of noted files after which further buckets wait for the next round.
     private static let notedLimit = 1 << 22
+    private static let recordInterval = Duration.seconds(3)
     private static let recallDelay = Duration.seconds(30)
 
     private let cluster: ClusterLink.OnLoop
@@ -87,6 +88,13 @@ package struct Upkeep: Sendable {
             for sweep in sweeps {
                 await attempt(sweep.bucket.name, "swept") { try await finish(sweep) }
             }
+        }
+    }
+
+    /// Keeps the buckets' records informed of the deletes that have failed, until the task is cancelled.
+    package func recordFailedDeletes() async {
+        while (try? await cluster.sleep(Self.recordInterval)) != nil {
+            await cache.undeleted.store(cluster, cache)
         }
     }
 

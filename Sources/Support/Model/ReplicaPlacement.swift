@@ -40,6 +40,14 @@ public struct ReplicaPlacement: Sendable, Hashable {
     ///
     /// A replicated volume needs two, because a rollback of its last disk would lose them.
     package var writeQuorum: Int { min(2, copies) }
+
+    /// The setting without its closest replica, or `nil` if that would leave a single one.
+    ///
+    /// It still spans several data centers, or racks, if this setting does.
+    package var withOneFewer: ReplicaPlacement? {
+        guard copies > 2 else { return nil }
+        return ReplicaPlacement(stored: stored - (sameRack > 0 ? 1 : otherRacks > 0 ? 10 : 100))
+    }
 }
 
 extension ReplicaPlacement {

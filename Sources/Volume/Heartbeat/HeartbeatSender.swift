@@ -267,6 +267,7 @@ extension VolumeService {
     }
 
     private func take(_ reply: ReportReply) {
+        replicas.follow(hasThirdServer: reply.hasThirdServer)
         state.withLock { state in
             state.volumeSizeLimit = reply.volumeSizeLimit
             state.masters = reply.masters

@@ -173,7 +173,7 @@ public final class VolumeService: Sendable {
         serverHeader = "SeaweedFS Volume \(configuration.version)"
         replicaEnvironment = ServerEnvironment(
             store: store, hintLog: hintLog, locationCache: locationCache, directories: directories,
-            loops: loops, peers: peers)
+            loops: loops, peers: peers, address: address, leader: master as? any LeaseGrantor)
         replicas = ReplicaHost(
             replicaEnvironment, masters: master == nil ? .withoutCatalog : .unknown)
         let shardEnvironment = ServerShardEnvironment(
@@ -264,7 +264,7 @@ public final class VolumeService: Sendable {
         await master?.disconnected(store.serverID)
         await parts.publicServer?.shutdown(grace: grace)
         await parts.server?.shutdown(grace: grace)
-        peers.http.shutdown()
+        peers.shutdown()
         configuration.objectStore?.close()
         await replicaEnvironment.channels.close()
         await shards.stop()

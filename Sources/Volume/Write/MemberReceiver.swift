@@ -13,6 +13,10 @@ extension WriteHandler {
         let prefix = MemberMessage.prefix(of: request)
         let volume = store.volume(id.volume)
         guard let volume, let stamp = MemberMessage.stamp(of: request) else {
+            if let holder = LeaseMessage.holder(of: request) {
+                let isConfirmed = volume.map { path.replicas.leases.confirm(holder, in: $0) }
+                return LeaseMessage.respond(exchange, isConfirmed: isConfirmed ?? false)
+            }
             guard let volume, let prefix, !volume.isReadOnly else {
                 return respondToMember(exchange, epoch: 0, .failure(.wrongEpoch(id.volume)))
             }

@@ -3,11 +3,14 @@ import Access
 package import HTTPClient
 package import Model
 import Platform
+import ReplicaControl
 package import Sockets
 
 /// Signs writes and deletes, and sends them to other volume servers.
 package final class PeerClient: Sendable {
     let http: HTTPClient
+    /// The client for leases, whose requests must not queue behind changes that wait for a disk.
+    private let urgent: HTTPClient
     let loops: Loops
     private let access: AccessControl
     private let directories: Directories
@@ -17,6 +20,12 @@ package final class PeerClient: Sendable {
         self.access = access
         self.directories = directories
         http = HTTPClient(loops: loops, dialsAdvertisedAddresses: true)
+        urgent = HTTPClient(loops: loops, dialsAdvertisedAddresses: true)
+    }
+
+    func shutdown() {
+        http.shutdown()
+        urgent.shutdown()
     }
 
     /// Returns the token that lets this server change a file on a peer, or `nil` without a signing key.
@@ -28,16 +37,32 @@ package final class PeerClient: Sendable {
     ///
     /// Changes nothing, and must be called on `loop`. `completion` also gets any transport error.
     func probe(
-        _ peer: String, _ id: FileID, _ stamp: ChangeStamp, timeout: Duration? = nil, on loop: Loop,
+        _ peer: String, _ id: FileID, _ stamp: ChangeStamp, timeout: Duration? = nil,
+        silenceTimeout: Duration?, on loop: Loop,
         _ completion: @escaping (ChangeOutcome<Void>, ClientError?) -> Void
     ) {
         let check = Mutation(.check, id)
         var request = MemberMessage.request(
             check, stamp, to: peer, token: writeToken(id), pool: directories.shared, on: loop)
         if let timeout { request.timeout = timeout }
+        request.silenceTimeout = silenceTimeout
         http.send(request, on: loop) { result in
             let error: ClientError? = if case .failure(let error) = result { error } else { nil }
             completion(MemberMessage.outcome(of: result, for: check), error)
+        }
+    }
+
+    /// Asks another member to confirm the replica of the server at `holder`; must be called on `loop`.
+    func requestLease(
+        on volume: VolumeID, for holder: String, from peer: String, on loop: Loop,
+        _ completion: @escaping (Bool) -> Void
+    ) {
+        let id = FileID(volume: volume, key: 1, cookie: 0)
+        var request = LeaseMessage.request(id, for: holder, to: peer, token: writeToken(id))
+        request.timeout = LeaseRequest.timeout
+        request.silenceTimeout = .zero
+        urgent.send(request, on: loop) {
+            completion((try? $0.get()).map(LeaseMessage.confirms) ?? false)
         }
     }
 

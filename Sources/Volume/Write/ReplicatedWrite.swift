@@ -141,8 +141,9 @@ final class ReplicatedWrite: Change {
     ) {
         onLoop { [self] in
             let timeout = hasSpareMember ? ReplicatedWrite.spareMemberTimeout : nil
-            path.peers.probe(peer, mutation.id, stamp, timeout: timeout, on: loop) {
-                outcome, error in
+            path.peers.probe(
+                peer, mutation.id, stamp, timeout: timeout, silenceTimeout: silenceTimeout, on: loop
+            ) { outcome, error in
                 // A failed probe fails the client's change, so count it in the metrics.
                 if let error { self.note(.failure(error), from: peer) }
                 completion(outcome)
@@ -160,6 +161,7 @@ final class ReplicatedWrite: Change {
         if request.timeout == ReplicaUpload.timeout, hasSpareMember, isFirstTry(stamp) {
             request.timeout = ReplicatedWrite.spareMemberTimeout
         }
+        request.silenceTimeout = silenceTimeout
         // `HTTPClient` retries on a closed keep-alive connection, except when the body is streamed.
         let retries = if case .source = request.body { mayRetry } else { false }
         path.peers.http.send(request, on: loop) { [self] result in
@@ -199,6 +201,12 @@ final class ReplicatedWrite: Change {
             case .success(let response) = reply, response.status == 500
         else { return false }
         return progress.withLock { !$0.failedMembers.insert(peer).inserted }
+    }
+
+    /// The timeout for a silent member, if the others can go on, or a chunk can go to another volume.
+    private var silenceTimeout: Duration? {
+        if case .gateway(let change) = mutation.origin, !change.isConditional { return .zero }
+        return hasSpareMember ? .zero : nil
     }
 
     private var hasSpareMember: Bool {

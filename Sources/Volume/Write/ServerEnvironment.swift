@@ -18,14 +18,18 @@ final class ServerEnvironment: ReplicaEnvironment {
     private let directories: Directories
     private let loops: Loops
     private let peers: PeerClient
+    private let address: OwnAddress
+    private let leader: (any LeaseGrantor)?
     private let start = ContinuousClock.now
     private let observer = Callback<Void, Void>()
 
     init(
         store: VolumeStore, hintLog: HintLog, locationCache: LocationCache,
         directories: Directories, loops: Loops,
-        peers: PeerClient
+        peers: PeerClient, address: OwnAddress, leader: (any LeaseGrantor)?
     ) {
+        self.address = address
+        self.leader = leader
         self.peers = peers
         self.store = store
         self.hintLog = hintLog
@@ -53,7 +57,8 @@ final class ServerEnvironment: ReplicaEnvironment {
         let loop = loops.next()
         let id = FileID(volume: 0, key: 1, cookie: 0)
         loop.execute { [peers] in
-            peers.probe(peer, id, ChangeStamp(epoch: 0, version: 0), on: loop) { outcome, _ in
+            let stamp = ChangeStamp(epoch: 0, version: 0)
+            peers.probe(peer, id, stamp, silenceTimeout: .zero, on: loop) { outcome, _ in
                 switch outcome {
                 case .failure(.refused(let reason)), .failure(.indeterminate(let reason)):
                     completion(reason)
@@ -61,6 +66,21 @@ final class ServerEnvironment: ReplicaEnvironment {
                 }
             }
         }
+    }
+
+    func requestLease(
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+    ) {
+        let loop = loops.next()
+        loop.execute { [self] in
+            peers.requestLease(on: id, for: address.url, from: peer, on: loop, completion)
+        }
+    }
+
+    func requestLease(
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+    ) {
+        Task { [leader] in completion(await leader?.requestLease(request) ?? false) }
     }
 
     func delete(_ id: VolumeID) throws {

@@ -16,7 +16,8 @@ import Testing
     }
 
     enum Kind {
-        case usual, uneven, withRules, mirrored, tiered, unattended, buckets, mirroredBuckets
+        case usual, uneven, withRules, mirrored, tiered, unattended, buckets, mirroredBuckets,
+            outages
 
         /// Returns the world at the end of the run.
         func run(seed: UInt64, plant: Plant?) -> World {
@@ -26,6 +27,7 @@ import Testing
             case .uneven, .tiered, .unattended: isEncoding = true
             case .withRules: isEncoding = seed % 3 == 0
             case .buckets: return BucketRun(seed: seed).run()
+            case .outages: return OutageRun(seed: seed).run()
             case .mirrored: return MirrorWorld(seed: seed).play { try MirrorFaults($0).run() }
             case .mirroredBuckets:
                 return MirrorWorld(seed: seed).play { try MirrorFaults($0, hasBuckets: true).run() }
@@ -39,7 +41,7 @@ import Testing
             switch self {
             case .uneven: UnevenCluster(world).run()
             case .unattended: UnattendedCluster(world).run()
-            case .usual, .withRules, .mirrored, .tiered, .buckets, .mirroredBuckets:
+            case .usual, .withRules, .mirrored, .tiered, .buckets, .mirroredBuckets, .outages:
                 try? world.run()
             }
             return world

@@ -27,6 +27,7 @@ final class Connection: @unchecked Sendable {
         let authority: UInt64
         let site: SiteState
         let drainedDirectories: Set<String>
+        let hasThirdServer: Bool
     }
 
     private static let clusterID = "simulated"
@@ -189,7 +190,8 @@ final class Connection: @unchecked Sendable {
         else { return }
         let response = Response(
             authority: leader.catalog.authority, site: leader.catalog.site.state,
-            drainedDirectories: leader.topology.drainedDirectories(of: id))
+            drainedDirectories: leader.topology.drainedDirectories(of: id),
+            hasThirdServer: world.buckets != nil && leader.catalog.hasThirdServer)
         guard dueResponse != nil || response != lastResponse else { return }
         let asksForList = dueResponse.take()?.asksForList == true
         lastResponse = response

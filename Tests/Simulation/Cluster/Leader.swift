@@ -96,10 +96,32 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
             connection.close()
         }
         for key in topology.countSilentSecond() { _ = topology.noteSilence(of: key) }
+        if world.buckets != nil { pingSuspects() }
         topology.advance(to: conditions.wallSeconds)
+        topology.endReductions()
         publish()
         for connection in connections { connection.respondIfDue() }
         world.timeline.after(second) { self.tick() }
+    }
+
+    /// Does what ``SuspectedServers`` does.
+    private func pingSuspects() {
+        for server in topology.suspects
+        where !world.answersPing(of: node, world.machine(at: server.url)) {
+            let key = server.key
+            let count = server.heartbeatCount
+            world.timeline.after(SuspectedServers.pingTimeout.ticks) {
+                self.noteMissedPing(of: key, after: count)
+            }
+        }
+    }
+
+    func noteMissedPing(of key: ServerKey, after heartbeatCount: UInt64) {
+        guard !hasEnded, topology.noteMissedPing(of: key, after: heartbeatCount) != nil else {
+            return
+        }
+        world.coverage.count("missed pings")
+        publish(wakesJobs: true)
     }
 
     /// Asks the rivals of a new stream whether they are alive; returns whether it may go on.
@@ -215,6 +237,15 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         waiters = []
     }
 
+    func confirmLeadership() async throws(StepError) {
+        try? await world.timeline.suspend(timeout: world.commitTime) {
+            (_: @escaping Completion<Void>) in
+        }
+        guard world.leader === self || world.buckets?.plant == .deposedLeader else {
+            throw StepError(.cancelled, "this master leads no more")
+        }
+    }
+
     func commit(_ changes: [CatalogChange]) async -> [Result<CatalogOutcome, StepError>] {
         await changes.inParallel { change throws(StepError) in try await self.commit(change) }
     }
@@ -280,7 +311,9 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         let machine = world.machine(at: server.url)
         let permit = permit(call.volume)
         world.disturbJob(of: call.volume, on: machine)
-        return try await world.timeline.suspend(timeout: 60 * second) {
+        var timeout = 60 * second
+        if world.buckets != nil, case .create(_, _, let limit) = call { timeout = limit.ticks }
+        return try await world.timeline.suspend(timeout: timeout) {
             (respond: @escaping Completion<CallResult>) in
             world.request(
                 from: node, to: machine, mayRepeat: false, { $0.handle(call, permit, $1) }, respond)

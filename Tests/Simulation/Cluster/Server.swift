@@ -313,6 +313,7 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         obey(response.site)
         let authority = response.authority
         host.follow(authority == 0 ? .withoutCatalog : .catalog(authority: authority))
+        host.follow(hasThirdServer: response.hasThirdServer)
         reporter.closedDirectories = response.drainedDirectories
         statusChanged()
     }
@@ -334,6 +335,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     func check(_ peer: String, _ completion: @escaping @Sendable (String?) -> Void) {
         guard isAlive else { return }
+        guard world.buckets == nil || world.answersPing(of: machine.number, world.machine(at: peer))
+        else { return after(100 * millisecond) { completion("it answers no ping") } }
         world.request(
             from: machine.number, to: world.machine(at: peer), mayRepeat: false,
             { [machine] (server, reply: @escaping Completion<Bool>) in
@@ -343,6 +346,14 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
             after(0) { completion((try? result.get()) == true ? nil : "refused") }
         }
     }
+
+    func requestLease(
+        on id: VolumeID, from peer: String, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { LeaseCall(from: self, completion).ask(world.machine(at: peer), about: id) }
+
+    func requestLease(
+        fromLeader request: LeaseRequest, _ completion: @escaping @Sendable (Bool) -> Void
+    ) { LeaseCall(from: self, completion).askLeader(request) }
 
     func beginMove(of volume: Volume, to directory: DirectoryID) throws -> VolumeMove {
         guard let slot = machine.directories.firstIndex(where: { $0.id == directory }),

@@ -22,6 +22,16 @@ struct Network {
         blockedUntil[from * Network.nodes + to] = until
     }
 
+    /// Loses all messages between two groups of nodes, in both directions.
+    mutating func separate(_ group: [Int], from others: [Int], until: Ticks) {
+        for one in group {
+            for other in others {
+                block(from: one, to: other, until: until)
+                block(from: other, to: one, until: until)
+            }
+        }
+    }
+
     func isOpen(from: Int, to: Int, at now: Ticks) -> Bool {
         from == to || blockedUntil[from * Network.nodes + to] <= now
     }
@@ -31,6 +41,12 @@ extension World {
     typealias Handler<R> = @Sendable (Server, @escaping Completion<R>) -> Void
 
     func isOpen(from: Int, to: Int) -> Bool { network.isOpen(from: from, to: to, at: now) }
+
+    /// Returns whether a machine would react to a ping from the node `from`, if only by refusing it.
+    func answersPing(of from: Int, _ machine: Machine) -> Bool {
+        isOpen(from: from, to: machine.number) && isOpen(from: machine.number, to: from)
+            && machine.hasPower && (machine.server?.frozenUntil ?? 0) <= now
+    }
 
     /// How long a message travels; `nil` if it is lost.
     func latency(from: Int, to: Int) -> Ticks? {

@@ -28,12 +28,15 @@ extension World {
         return createVolume(replication, ttl: ttl ?? usual, on: chosen)
     }
 
-    func chooseServers(for replication: ReplicaPlacement, among leader: Leader)
+    func chooseServers(
+        for replication: ReplicaPlacement, among leader: Leader, areResponsive: Bool = false
+    )
         -> [ConnectedServer]?
     {
         let diskType = rules == nil ? "" : "ssd"
         var pool = leader.map.connectedServers.filter {
             !leader.map.isDrained($0) && $0.diskTypes.contains(diskType)
+                && !(areResponsive && $0.isSilent)
         }
         pool.shuffle(using: &generator)
         var chosen: [ConnectedServer] = []

@@ -5,6 +5,10 @@
     replaced_disk  status does not blame a replaced disk during a later outage
     lost_masters   the state of all masters is lost
     full           a cluster without a free byte is emptied through S3, and takes puts again
+    frozen         one of three servers freezes, and uploads go on with two of three copies
+    all_replicas   -requireAllReplicas refuses those uploads
+    readiness      /readyz passes without the masters, and fails beside a replica that nobody confirms
+    first_puts     many new buckets get their first volumes at once
     undone         `aws s3 rm --recursive` is undone
     migrated       rclone moves a bucket from SeaweedFS and from MinIO
 
@@ -287,6 +291,63 @@ def full(lab, random):
     lab.aws(s3, "mb s3://more")
 
 
+def frozen(lab, random):
+    lab.start(3, flags=["-defaultReplication=002"])
+    objects = Objects(lab, s3 := S3(lab.gateway().port), random)
+    objects.fill("a/", 10), lab.healthy()
+    before = lab.volumes("s3_photos")
+    # Gateways ask the servers in the order of their addresses, so every request meets this one first.
+    victim = min(lab.servers, key=lambda server: server.address)
+    victim.pause()
+    lab.cleanups.callback(victim.resume)
+    objects.verify(), objects.fill("b/", 10)
+    s3.put("more"), s3.put("more/a", b"a")
+    assigned = lab.ask("/dir/assign")
+    check(assigned["url"] != victim.address, f"an assign names the frozen server: {assigned}")
+    lab.run("status", code=1, says="files with only two copies")
+    victim.resume(), lab.healthy(), objects.verify()
+    for volume in (*lab.volumes("s3"), int(assigned["fid"].split(",")[0])):
+        check(len(lab.members(volume)) == 3, f"volume {volume} has not got its third replica")
+    check(lab.volumes("s3_photos") == before, "the outage has added a volume to the bucket")
+    check(lab.ask("/cluster/report")["bucketsWithoutSpare"] == 0, "status says that writes can stop")
+
+
+def all_replicas(lab, _):
+    lab.start(3, flags=["-defaultReplication=002", "-requireAllReplicas"])
+    lab.ask("/dir/assign"), lab.stop(lab.servers[0])
+    answer = lab.request(lab.leader().port, "/dir/assign")
+    check(answer.status == 503, f"an assign without the third server gives {answer.status}")
+
+
+def readiness(lab, _):
+    lab.start(3, flags=["-defaultReplication=002"])
+    s3 = S3(lab.gateway().port)
+    probe = S3(s3.port, key=None)
+    lab.wait("readiness without a bucket", lambda: probe.expect(200, "GET", "readyz"))
+    s3.put("pics"), s3.put("pics/a", b"a")
+    lab.masters[0].kill()
+    lab.wait("readiness without a master", lambda: probe.expect(200, "GET", "readyz"))
+    check(s3.get("pics/a") == b"a", "the object has changed")
+    lab.servers, gone = lab.servers[:1], lab.servers[1:]
+    for server in gone:
+        server.kill()
+    lab.wait("the end of the lease", lambda: probe.expect(503, "GET", "readyz"))
+    probe.expect(200, "GET", "healthz")
+
+
+def first_puts(lab, _):
+    lab.start(0)
+    server = lab.new_server()
+    server.words = [word for word in server.words if not word.startswith("-max=")]
+    lab.join(server)
+    port = lab.gateway().port
+    buckets = [f"tenant{number}" for number in range(40)]
+    for bucket in buckets:
+        S3(port).put(bucket)
+    with ThreadPoolExecutor(len(buckets)) as pool:
+        list(pool.map(lambda bucket: S3(port).put(f"{bucket}/a", b"a"), buckets))
+
+
 @needs("aws")
 def undone(lab, random):
     lab.start(2, flags=["-defaultReplication=001"])
@@ -368,4 +429,4 @@ def migrated(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, undone, migrated], Site)
+    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, frozen, all_replicas, readiness, first_puts, undone, migrated], Site)

@@ -45,6 +45,8 @@ let everyMessage: [String: any WireMessage.Type] = [
     "master_pb.KeepConnectedResponse": MasterPb_KeepConnectedResponse.self,
     "master_pb.LeaseAdminTokenRequest": MasterPb_LeaseAdminTokenRequest.self,
     "master_pb.LeaseAdminTokenResponse": MasterPb_LeaseAdminTokenResponse.self,
+    "master_pb.LeaseRequest": MasterPb_LeaseRequest.self,
+    "master_pb.LeaseResponse": MasterPb_LeaseResponse.self,
     "master_pb.ListClusterNodesRequest": MasterPb_ListClusterNodesRequest.self,
     "master_pb.ListClusterNodesResponse": MasterPb_ListClusterNodesResponse.self,
     "master_pb.ListClusterNodesResponse.ClusterNode": MasterPb_ListClusterNodesResponse.ClusterNode.self,

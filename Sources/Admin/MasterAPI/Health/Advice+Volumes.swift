@@ -191,8 +191,19 @@ extension Advice {
         if let blocked { remedy += " " + unblocking(blocked) }
         return HealthIssue(
             .atRisk, title(.underReplicated, "is", "are", "under-replicated"),
-            seconds: seconds(.underReplicated), reasons: Advice.reasons(reasons) + lines.limited,
-            remedy: remedy)
+            seconds: seconds(.underReplicated),
+            reasons: Advice.reasons(reasons) + lines.limited + bytesWithTwoCopies, remedy: remedy)
+    }
+
+    /// Says how much has two copies instead of three or more, as uploads have while a server is away.
+    private var bytesWithTwoCopies: [String] {
+        let topology = view.topology
+        var bytes: UInt64 = 0
+        for entry in topology.volumes.values
+        where entry.lookup.count == 2 && topology.layouts[entry.layout].key.replication.copies > 2 {
+            bytes &+= entry.liveBytes
+        }
+        return bytes > 0 ? ["files with only two copies: \(Quantity.size(bytes))"] : []
     }
 
     /// Returns the remedy for an under-replicated volume that a repair cannot complete.

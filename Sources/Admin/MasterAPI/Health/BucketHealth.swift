@@ -114,10 +114,12 @@ struct BucketHealth {
     private mutating func hasSpare(_ setting: Setting) -> Bool {
         if let known = spares[setting] { return known }
         let all = places(setting)
+        let reduced = view.topology.allowsFewerReplicas ? setting.replication.withOneFewer : nil
         let result =
             !all.isEmpty
             && Set(all).allSatisfy {
-                setting.replication.canComplete([], from: Self.removing([$0], from: all))
+                (reduced ?? setting.replication).canComplete(
+                    [], from: Self.removing([$0], from: all))
             }
         spares[setting] = result
         return result

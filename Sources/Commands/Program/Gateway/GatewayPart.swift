@@ -74,6 +74,7 @@ struct GatewayPart: Sendable {
             link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
             loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
+            loop.spawn { await upkeep.recordFailedDeletes() },
             loop.spawn { await upkeep.report(through: reporter) },
             MetricsPush(part: "s3", instance: address, context).start { reporter.metricsGateway },
             watch.follow([flags.config], from: [keys]) {

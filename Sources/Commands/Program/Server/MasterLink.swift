@@ -8,7 +8,8 @@ import ReplicaControl
 ///
 /// It suppresses heartbeats (``ServerReport``) until the server's gRPC port is known, and after the
 /// server has left the cluster.
-final class MasterLink: MasterPeer, ShardLocator, UnconvertedShardLocator, ToolAdvisor {
+final class MasterLink: MasterPeer, ShardLocator, UnconvertedShardLocator, ToolAdvisor, LeaseGrantor
+{
     let remote: RemoteMaster
     private let state = Mutex(State())
 
@@ -78,6 +79,8 @@ final class MasterLink: MasterPeer, ShardLocator, UnconvertedShardLocator, ToolA
     ) async throws(PeerError) -> ReplicaPlacement? {
         try await remote.requestReplication(replication, of: volume, from: url)
     }
+
+    func requestLease(_ request: LeaseRequest) async -> Bool { await remote.requestLease(request) }
 
     func shellVersions() async -> [String] { await remote.versions(ofClients: "adminShell") ?? [] }
 

@@ -202,6 +202,7 @@ extension MasterConfiguration {
         garbageThreshold = settings.garbageThreshold
         vacuumIntervalSeconds = settings.vacuumIntervalSeconds
         vacuumDelaySeconds = settings.vacuumDelaySeconds
+        requiresAllReplicas = settings.requiresAllReplicas
         maintenanceEffort = settings.maintenanceEffort
         repairAfterSeconds = settings.repairAfterSeconds
         balanceIntervalSeconds = settings.balanceIntervalSeconds

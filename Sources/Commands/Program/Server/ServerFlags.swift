@@ -127,6 +127,7 @@ struct MasterFlags {
     let raft: RaftFlags
     let vacuumIntervalSeconds: Int
     let vacuumDelaySeconds: Int
+    let requiresAllReplicas: Bool
     let maintenanceEffort: MaintenanceEffort
     let repairAfterSeconds: Int
     let balanceIntervalSeconds: Int
@@ -192,6 +193,9 @@ struct MasterFlags {
         let hasInterval = flags.isSet(prefix + "vacuumIntervalSeconds")
         vacuumDelaySeconds =
             delay ?? (hasInterval ? 0 : MasterConfiguration.usualVacuumDelaySeconds)
+        requiresAllReplicas = flags.isOn(
+            prefix + "requireAllReplicas",
+            "Refuse uploads that would get two of three replicas until a server returns.")
         maintenanceEffort = flags.value(
             prefix + "maintenanceEffort", default: .normal,
             "How many disks repairs, moves, vacuums and encodes use at once: low, normal or high.")

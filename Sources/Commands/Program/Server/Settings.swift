@@ -70,6 +70,7 @@ struct MasterSettings: Sendable {
     var vacuumIntervalSeconds: Int
     /// How long automatic jobs keep deleted files.
     var vacuumDelaySeconds: Int
+    var requiresAllReplicas: Bool
     var maintenanceEffort: MaintenanceEffort
     /// How long a replica may be missing before it is replaced; 0 disables repair.
     var repairAfterSeconds: Int
@@ -131,6 +132,7 @@ struct MasterSettings: Sendable {
         vacuumDelaySeconds = try Checked.seconds(
             flags.vacuumDelaySeconds, "\(prefix)vacuumDelaySeconds",
             0...Int(DeleteLog.reportedSeconds))
+        requiresAllReplicas = flags.requiresAllReplicas
         maintenanceEffort = flags.maintenanceEffort
         repairAfterSeconds = flags.repairAfterSeconds
         if repairAfterSeconds != 0 {

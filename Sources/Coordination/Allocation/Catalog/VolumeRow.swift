@@ -156,6 +156,8 @@ extension VolumeRow {
         replicas = members.map { CatalogReplica($0, .member) }
         stage = .established
         if canFence, members.count > 1 { mode = .epochs }
+        // A volume that is created while a server is away gets its last replica without the repair delay.
+        resizeAtOnce()
     }
 
     /// Whether the row stands for a creation that has failed, and not for a deletion.

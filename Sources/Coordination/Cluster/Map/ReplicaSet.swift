@@ -229,7 +229,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
     var replicaSize: UInt64 { members.map(\.localSize).max() ?? 0 }
 
     /// The members whose servers are sending heartbeats.
-    var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
+    package var responsive: [ObservedReplica] { members.filter { !$0.server.isSilent } }
 
     /// The level that every connected member supports.
     package var level: ProtocolLevel {
@@ -360,6 +360,20 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             && !isEncoded
             && members.allSatisfy { !$0.server.isSilent && ($0.status?.standby ?? 0) == 0 }
             && !members.contains { failingPeer(of: $0) != nil }
+    }
+
+    /// Like ``isAssignable``, for a layout that goes on with one replica fewer than its setting asks for.
+    package var isAssignableWithOneFewer: Bool {
+        let present = responsive
+        guard let reduced = row.replication.withOneFewer, present.count == reduced.copies,
+            row.stage == .established, row.mode == .epochs, row.encodings.listed.isEmpty, !isEncoded
+        else { return false }
+        return reduced.fit(present.map(\.server.location)) == reduced.copies
+            && present.contains(where: \.isWitness)
+            && present.allSatisfy { member in
+                (member.status?.standby ?? 0) == 0
+                    && !present.contains { member.server.peerFailures[$0.server.url] != nil }
+            }
     }
 
     /// Returns another member that this member's server cannot replicate to, if any.

@@ -67,6 +67,7 @@ package struct Scheduler: Sendable {
 
     private(set) var claims = RoomClaims()
     var arrivals = ArrivalTable()
+    var leases = LeasePromises()
 
     /// Returns whether a mirror or a restore is still writing a volume.
     package func isArriving(_ id: VolumeID, _ conditions: Conditions) -> Bool {

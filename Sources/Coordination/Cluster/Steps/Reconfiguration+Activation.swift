@@ -36,6 +36,7 @@ extension Reconfiguration {
         _ members: [ObservedReplica], in epoch: Epoch,
         _ activation: @escaping @Sendable (ObservedReplica) -> Activation
     ) async throws(StepError) {
+        try await awaitLeases(except: members)
         let results = await members.inParallel { member throws(StepError) in
             try await job.direct(
                 member, .activate(activation(member)), epoch: epoch, timeout: .seconds(5))
@@ -54,6 +55,17 @@ extension Reconfiguration {
                 return status.epoch > epoch || (status.epoch == epoch && status.phase != .fenced)
             }
         }
+    }
+
+    /// Waits until no replica that the epoch leaves out has a lease from a leader.
+    ///
+    /// The epoch is committed, so such a replica gets no further one.
+    private func awaitLeases(except members: [ObservedReplica]) async throws(StepError) {
+        guard set.kind.holdsNames, job.job.kind != .create else { return }
+        let left = try job.environment.withState { scheduler, _, conditions in
+            scheduler.leases.end(of: id, except: members.map(\.directory)) - conditions.now
+        }
+        if left > .zero { try await job.environment.sleep(left) }
     }
 
     // MARK: Compatibility mode

@@ -128,6 +128,8 @@ public struct ReportReply: Sendable, Hashable {
     /// Ids of the server's directories that are being drained.
     public var closedDirectories: Set<String>
     package var site = SiteState()
+    /// Whether the cluster has three volume servers or more.
+    package var hasThirdServer = false
 
     /// Creates a response.
     public init(

@@ -90,6 +90,9 @@ public enum MasterPb_Seaweed {
     public static let requestReplication = UnaryMethod<
         MasterPb_ReplicationRequest, MasterPb_ReplicationResponse
     >("/master_pb.Seaweed/RequestReplication")
+    public static let requestLease = UnaryMethod<
+        MasterPb_LeaseRequest, MasterPb_LeaseResponse
+    >("/master_pb.Seaweed/RequestLease")
     public static let lookupShards = UnaryMethod<
         MasterPb_LookupShardsRequest, MasterPb_LookupShardsResponse
     >("/master_pb.Seaweed/LookupShards")
@@ -199,6 +202,43 @@ public struct MasterPb_ReplicationResponse: WireMessage {
 public struct MasterPb_ReplicaChangeResponse: WireMessage {
     public var unknownFields: [UInt8] = []
     public init() {}
+}
+
+/// A replica's request that the leader confirm its membership.
+public struct MasterPb_LeaseRequest: WireMessage {
+    public var volumeID: UInt32 = 0
+    public var directory: UInt64 = 0
+    public var catalogAuthority: UInt64 = 0
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&volumeID)
+        case 2: try reader.read(&directory)
+        case 3: try reader.read(&catalogAuthority)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, volumeID)
+        writer.write(2, directory)
+        writer.write(3, catalogAuthority)
+    }
+}
+
+public struct MasterPb_LeaseResponse: WireMessage {
+    public var isMember = false
+    public var unknownFields: [UInt8] = []
+    public init() {}
+    public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
+        switch field {
+        case 1: try reader.read(&isMember)
+        default: reader.keep()
+        }
+    }
+    public func write(to writer: inout WireWriter) {
+        writer.write(1, isMember)
+    }
 }
 
 /// Sent once by a client; it keeps its side of the stream open.

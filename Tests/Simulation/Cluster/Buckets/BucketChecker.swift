@@ -47,16 +47,6 @@ final class BucketChecker {
         histories.filter { $0.name.bucket == bucket }.map(\.name.name)
     }
 
-    /// Returns whether a server has answered for names although it is no member.
-    func isStale(_ server: Server, for request: HostRequest) -> Bool {
-        let id = request.volume
-        let row = world.site == nil ? world.oracle.volumes[id]?.row : world.register.catalog[id]
-        guard let row else { return true }
-
-        return request.operation.isForNames
-            && (row[server.machine.directory] != .member || row.stage == .deleted)
-    }
-
     // MARK: 1, 2 and 4: histories
 
     /// A deletion claims that no name has an object.

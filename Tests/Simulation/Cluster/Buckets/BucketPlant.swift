@@ -1,7 +1,7 @@
 import BucketMessages
 import Model
 
-/// A bug that is planted in what a gateway sends and hears, to show that a check catches it.
+/// A bug that is planted in what a gateway, a replica or the leader sends and hears, to show that a check catches it.
 enum BucketPlant: CaseIterable, Sendable {
     /// A repeated create passes on absence again.
     case repeatedCreate
@@ -35,11 +35,24 @@ enum BucketPlant: CaseIterable, Sendable {
     case expiryByGatewayClock
     /// A check takes a server that is down for proof that its chunks are lost.
     case outageAsLoss
+    /// A replica that nobody confirms answers for names all the same.
+    case noLease
+    /// A member confirms a lease, and does not wait it out.
+    case memberWithoutPromise
+    /// The leader confirms a lease, and does not wait it out.
+    case leaderWithoutPromise
+    /// A leader that has not heard of its successor confirms a lease.
+    case deposedLeader
+    /// A volume that is created on two of three servers stores the reduced setting.
+    case reducedForGood
+    /// New files get two of three replicas although three servers are up.
+    case needlessReduction
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
         switch self {
-        case .unconfirmed: 1
+        case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
+        case .reducedForGood, .needlessReduction: 11
         case .unknownAsDeleted, .noSeal: 2
         case .expiryByGatewayClock, .outageAsLoss: 4
         case .noDeletion: 6

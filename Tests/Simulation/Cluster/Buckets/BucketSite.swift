@@ -111,7 +111,7 @@ final class BucketSite: @unchecked Sendable {
             throw BucketError(.standby, reason)
         }
         switch request.action {
-        case .list, .report, .locate, .find, .create, .preview: break
+        case .list, .report, .sample, .locate, .find, .create, .preview: break
         case .describe: return try directory.describe(bucket, names: request.volume)
         case .survey where world.site?.plant == .sweepsBeforeResolve:
             return try directory.describe(bucket, names: request.volume)
@@ -129,10 +129,7 @@ final class BucketSite: @unchecked Sendable {
             {
                 try await create(firstOf: [data], by: leader)
             }
-            guard
-                let id = world.pick(
-                    from: all.filter { ReplicaSet($0, in: leader.map)?.isAssignable == true })
-            else {
+            guard let id = world.pick(from: assignable(all, of: data, by: leader)) else {
                 // A new volume takes files only after its heartbeat, for which a real leader waits too.
                 let mayGrow = !world.isFaulty && world.now > grownAt + 3 * second
                 if all.count < 3 || mayGrow, !isCreating(in: bucket, by: leader) {
@@ -155,6 +152,33 @@ final class BucketSite: @unchecked Sendable {
         return reply
     }
 
+    /// Returns the volumes with all their replicas, or else those that the fallback allows.
+    private func assignable(_ ids: [VolumeID], of layout: LayoutKey, by leader: Leader)
+        -> [VolumeID]
+    {
+        let sets = ids.compactMap { ReplicaSet($0, in: leader.map) }
+        let whole = sets.filter(\.isAssignable)
+        guard whole.isEmpty, reducedPlacement(of: layout, by: leader) != nil else {
+            return whole.map(\.id)
+        }
+        let reduced = sets.filter(\.isAssignableWithOneFewer)
+        if !reduced.isEmpty { world.coverage.count("assigns with a replica fewer") }
+        return reduced.map(\.id)
+    }
+
+    private func reducedPlacement(of layout: LayoutKey, by leader: Leader) -> ReplicaPlacement? {
+        let reduced =
+            plant == .needlessReduction
+            ? layout.replication.withOneFewer
+            : ReducedPlacement(topology: leader.topology, layout: layout).placement
+        let open = leader.topology.servers.values.filter { $0.free("") > 0 }.compactMap(\.facts)
+        if reduced != nil, layout.replication.fit(open.map(\.location)) == layout.replication.copies
+        {
+            world.fail(111, "\(layout) goes without a replica for which a server has room")
+        }
+        return reduced
+    }
+
     private func isCreating(in bucket: BucketName, by leader: Leader) -> Bool {
         (leader.scheduler.waiting + leader.scheduler.running.values).contains {
             $0.kind == .create && collections[$0.volume] == bucket.dataCollection
@@ -162,15 +186,22 @@ final class BucketSite: @unchecked Sendable {
     }
 
     private func create(firstOf layouts: [LayoutKey], by leader: Leader) async throws(BucketError) {
-        for layout in layouts
-        where layout.diskType.isEmpty && (world.oracle.ids.count < 20 || !world.isFaulty) {
-            guard let servers = world.chooseServers(for: layout.replication, among: leader) else {
-                continue
+        let layouts = layouts.filter(\.diskType.isEmpty)
+        let plans =
+            layouts.map { ($0, $0.replication) }
+            + layouts.compactMap { layout in
+                reducedPlacement(of: layout, by: leader).map { (layout, $0) }
             }
+        for (layout, placement) in plans where world.oracle.ids.count < 20 || !world.isFaulty {
+            guard
+                let servers = world.chooseServers(
+                    for: placement, among: leader, areResponsive: true)
+            else { continue }
             let id = world.site?.newVolumeID() ?? world.oracle.addVolume(ttl: .none)
             collections[id] = layout.collection
             let info = VolumeInfo(
-                id: id, collection: layout.collection, replication: layout.replication)
+                id: id, collection: layout.collection,
+                replication: plant == .reducedForGood ? placement : layout.replication)
             try await run(
                 .create(info, on: servers.map(\.key), preallocate: 0, timeout: .seconds(5)), id,
                 leader)

@@ -130,9 +130,6 @@ struct GatewayClient: Sendable {
         guard role == world.site?.state, role?.role.servesClients != false else {
             return world.coverage.count("reads of names on a standby")
         }
-        guard !request.hasReadStale else {
-            return world.coverage.count("reads at an excluded replica")
-        }
         history(name).reads.append(NameHistory.Read(version: version, span: began...world.now))
     }
 
@@ -157,7 +154,7 @@ struct GatewayClient: Sendable {
             }
             return version
         } catch let error as BucketError where error.kind == .noObject || error.kind == .noBucket {
-            if before != nil, before == stored(), !request.hasReadStale {
+            if before != nil, before == stored() {
                 world.fail(9, "a get denies an object of bucket \(bucket.name) that the site has")
             }
             note(0, of: name, since: began)

@@ -42,8 +42,6 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     /// A server that the request cannot reach.
     var avoided: String?
     var reachesData = true
-    /// Whether a replica that has not heard of its exclusion has answered for the names.
-    private(set) var hasReadStale = false
     var planter: BucketPlanter?
 
     init(_ gateway: SimulatedGateway) { self.gateway = gateway }
@@ -87,9 +85,13 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         return try await site.perform(request, by: leader)
     }
 
-    func send(_ request: HostRequest, to url: String, timeout: Duration) async throws(BucketError)
-        -> HostReply
+    func send(_ request: HostRequest, to url: String, timeout: Duration, silenceTimeout: Duration?)
+        async throws(BucketError) -> HostReply
     {
+        // The pings belong to the HTTP client, for which the shorter timeout stands here.
+        let isSilent = !world.answersPing(of: gateway.node, world.machine(at: url))
+        let timeout =
+            silenceTimeout.flatMap { isSilent ? max($0, .milliseconds(1500)) : nil } ?? timeout
         guard let planter else { return try await deliver(request, to: url, timeout: timeout) }
         return try await planter.send(request) { request throws(BucketError) in
             try await deliver(request, to: url, timeout: timeout)
@@ -131,7 +133,6 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         bytes.writeImmutableBuffer(request.payload)
         do {
             let reply = try await site.perform(HostRequest(decoding: bytes), on: server)
-            if site.checker.isStale(server, for: request) { hasReadStale = true }
             return .success(reply.body(for: request))
         } catch {
             world.tell(

@@ -93,10 +93,10 @@ spec:
             - {name: metrics, containerPort: 9327}
             {{- end }}
           resources: {{ toJson $own.resources }}
-          # Neither probe depends on the cluster, so that clients get an S3 error during an outage.
-          {{- range list "livenessProbe" "readinessProbe" }}
-          {{ . }}:
-            httpGet: {path: /healthz, port: http, scheme: HTTP{{ if $own.tlsSecret }}S{{ end }}}
+          # A gateway that is cut off from the cluster gets no requests, but a restart would not help it.
+          {{- range $probe, $path := dict "livenessProbe" "/healthz" "readinessProbe" "/readyz" }}
+          {{ $probe }}:
+            httpGet: {path: {{ $path }}, port: http, scheme: HTTP{{ if $own.tlsSecret }}S{{ end }}}
             timeoutSeconds: 5
           {{- end }}
           # New connections arrive until every node and proxy has learned that the pod is stopping.

@@ -1,0 +1,74 @@
+import Locks
+import Model
+import Needles
+import ReplicaControl
+
+/// One attempt of a replica to be confirmed: by the other members, or else by the leader.
+final class LeaseRound: Sendable {
+    /// How long the members may take before the leader is asked too, which costs it a commit.
+    private static let memberTime = Duration.milliseconds(250)
+
+    private struct Progress {
+        /// The number of confirmations that the members still have to give.
+        var needed: Int
+        var pendingMembers: Int
+        var hasAskedLeader = false
+        var hasLeaderFailed = false
+        var isOver = false
+    }
+
+    private let request: LeaseRequest
+    private let environment: any ReplicaEnvironment
+    private let completion: @Sendable (Bool) -> Void
+    private let progress: Mutex<Progress>
+
+    /// Asks for a confirmation; without `members`, only the leader is asked.
+    static func run(
+        _ request: LeaseRequest, members: [String], _ environment: any ReplicaEnvironment,
+        _ completion: @escaping @Sendable (Bool) -> Void
+    ) {
+        let round = LeaseRound(request, members: members.count, environment, completion)
+        guard !members.isEmpty else { return round.askLeader() }
+        environment.after(memberTime) { round.askLeader() }
+        for member in members {
+            environment.requestLease(on: request.volume, from: member) { isConfirmed in
+                round.update { progress in
+                    progress.pendingMembers -= 1
+                    if isConfirmed { progress.needed -= 1 }
+                }
+            }
+        }
+    }
+
+    private init(
+        _ request: LeaseRequest, members: Int, _ environment: any ReplicaEnvironment,
+        _ completion: @escaping @Sendable (Bool) -> Void
+    ) {
+        self.request = request
+        self.environment = environment
+        self.completion = completion
+        // An epoch needs two members, so all but one of the others include one of any later pair.
+        progress = Mutex(Progress(needed: max(1, members - 1), pendingMembers: members))
+    }
+
+    private func askLeader() {
+        let isDue = progress.withLock { !exchange(&$0.hasAskedLeader, with: true) && !$0.isOver }
+        guard isDue else { return }
+        environment.requestLease(fromLeader: request) { [self] isConfirmed in
+            update { if isConfirmed { $0.needed = 0 } else { $0.hasLeaderFailed = true } }
+        }
+    }
+
+    /// Takes an answer, and ends the round once its result is certain.
+    private func update(_ take: (inout Progress) -> Void) {
+        let (result, needsLeader) = progress.withLock { progress -> (Bool?, Bool) in
+            guard !progress.isOver else { return (nil, false) }
+            take(&progress)
+            let isConfirmed = progress.needed <= 0
+            let needsLeader = progress.needed > progress.pendingMembers
+            progress.isOver = isConfirmed || (needsLeader && progress.hasLeaderFailed)
+            return (progress.isOver ? isConfirmed : nil, needsLeader)
+        }
+        if let result { completion(result) } else if needsLeader { askLeader() }
+    }
+}

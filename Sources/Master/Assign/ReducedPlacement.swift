@@ -1,0 +1,73 @@
+import Allocation
+import Cluster
+import Model
+
+/// Decides whether new files and buckets go on with one replica fewer, because a server is away.
+///
+/// The volumes keep their setting, so they get that replica when the server returns.
+struct ReducedPlacement {
+    let topology: Topology
+    let layout: LayoutKey
+
+    /// The setting by which new volumes are placed, or `nil` unless an absent server rules out the full one.
+    var placement: ReplicaPlacement? {
+        let full = layout.replication
+        guard topology.allowsFewerReplicas, topology.catalog.isEnabled,
+            let reduced = full.withOneFewer
+        else { return nil }
+        let open = topology.servers.values.filter { $0.hasSlotSoon(layout.diskType) }
+        guard full.fit(open.compactMap(\.facts?.location)) < full.copies,
+            PassingShortage(topology, layout: layout).serverCause != nil,
+            topology.whyImpossible(full) == nil
+        else { return nil }
+        return reduced
+    }
+}
+
+extension Topology {
+    /// How long a layout goes on while the server that has returned catches up.
+    ///
+    /// Otherwise every reboot would add a volume to every bucket.
+    private static let catchUpSeconds: UInt64 = 30
+
+    /// Returns the setting by which a layout's new volumes are placed.
+    func placement(of layout: LayoutKey) -> ReplicaPlacement {
+        guard reducedLayouts[layout] != nil else { return layout.replication }
+        return ReducedPlacement(topology: self, layout: layout).placement ?? layout.replication
+    }
+
+    /// Has a layout go on with one replica fewer; returns `false` if it may not, or does so already.
+    mutating func beginReduction(of layout: LayoutKey) -> Bool {
+        guard reducedLayouts[layout] == nil,
+            ReducedPlacement(topology: self, layout: layout).placement != nil
+        else { return false }
+        reducedLayouts[layout] = now
+        updateVolumes(of: layout)
+        return true
+    }
+
+    /// Has the layouts that can get all their replicas again insist on them.
+    mutating func endReductions() {
+        for (layout, time) in reducedLayouts {
+            if ReducedPlacement(topology: self, layout: layout).placement != nil {
+                reducedLayouts[layout] = now
+            } else if !awaitsCatchUp(of: layout, since: time) {
+                reducedLayouts[layout] = nil
+                updateVolumes(of: layout)
+            }
+        }
+    }
+
+    /// Returns whether a layout that last lacked a server at the Unix second `time` has no whole volume yet.
+    private mutating func awaitsCatchUp(of layout: LayoutKey, since time: UInt64) -> Bool {
+        let copies = layout.replication.copies
+        guard (time...time + Self.catchUpSeconds).contains(now), connectedServers.count == copies,
+            let index = layouts.find(layout)
+        else { return false }
+        return layouts[index].slots.allSatisfy { $0.servers.count < copies }
+    }
+
+    private mutating func updateVolumes(of layout: LayoutKey) {
+        updateSoon(layouts.find(layout).map { layouts[$0].volumes.sorted() } ?? [])
+    }
+}

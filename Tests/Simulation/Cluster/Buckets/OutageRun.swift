@@ -1,0 +1,181 @@
+import Allocation
+import BucketMessages
+import Buckets
+import Model
+
+@testable import Cluster
+
+/// Three machines with a gateway each, of which one after another fails, and no operator.
+///
+/// Requests to the other two must succeed, and no gateway may give a stale answer.
+final class OutageRun: @unchecked Sendable {
+    // Only the world's thread uses it.
+    enum Outage: CaseIterable { case stop, kill, freeze, powerLoss, cut }
+
+    private static let outageTime = 25 * second
+    /// For how long after a fault a change can still reach a coordinator that never answers.
+    private static let detectionTime = 2 * second
+    private static let names = (1...8).map { Array("object \($0)".utf8) }
+
+    private let world: World
+    private let site: BucketSite
+    private var gateways: [SimulatedGateway] = []
+    private var buckets = [BucketRun.buckets[0]]
+    /// The machine that is out, and when it went.
+    private var victim: (number: Int, since: Ticks)?
+    /// The names that a client is changing; concurrent changes of one name may end unknown.
+    private var busy: Set<[UInt8]> = []
+    private var running = 0
+
+    init(seed: UInt64, plant: BucketPlant? = nil) {
+        world = World(seed: seed, hasErasure: false)
+        site = BucketSite(world, replication: 0, plant: plant)
+    }
+
+    func run() -> World {
+        try? world.inDirectory { () throws(Violation) in
+            try setUp()
+            for outage in Outage.allCases.shuffled(using: &world.generator).prefix(3) {
+                try sendRequests(for: world.pick(1...3000) * millisecond)
+                try endure(outage, on: world.machines[world.pick(0...2)])
+            }
+            try world.run { running == 0 }
+            try world.run(for: 30 * second)
+            for bucket in buckets { try check(bucket) }
+            try world.run(for: millisecond)
+        }
+        return world
+    }
+
+    private func setUp() throws(Violation) {
+        site.replication = ReplicaPlacement(stored: world.seed.isMultiple(of: 2) ? 1 : 2)
+        world.isFaulty = false
+        world.settings.repairDelay = .seconds(900)
+        world.addMachines([3], directories: 1)
+        world.propose(.enableCatalog(authority: 1))
+        world.elect(after: 0)
+        gateways = SimulatedGateway.nodes.map {
+            SimulatedGateway(site, node: $0, sweepWait: .seconds(180))
+        }
+        try world.run(for: 4 * second)
+        try create(buckets[0], at: gateways[0])
+    }
+
+    private func create(_ bucket: BucketName, at gateway: SimulatedGateway) throws(Violation) {
+        try require("the creation of \(bucket)") {
+            try await BucketLife(GatewayClient(gateway, bucket).bucket).create()
+        }
+    }
+
+    private func require(_ what: String, _ work: @escaping @Sendable () async throws -> Void)
+        throws(Violation)
+    {
+        guard case .failure(let error) = try world.outcome(of: world.start(work)) else { return }
+        world.fail(110, "\(what) fails: \(error)")
+    }
+
+    // MARK: Outages
+
+    private func endure(_ outage: Outage, on machine: Machine) throws(Violation) {
+        let end = world.now + Self.outageTime
+        let wasLeader = world.chance(40)
+        world.tell("outage: \(outage) of \(machine.number), leader: \(wasLeader)")
+        victim = (machine.number, world.now)
+        begin(outage, on: machine, wasLeader: wasLeader, until: end)
+        try sendRequests(for: 5 * second)
+        if buckets.count == 1, world.chance(50) {
+            try create(BucketRun.buckets[1], at: gateways[(machine.number + 1) % 3])
+            buckets.append(BucketRun.buckets[1])
+        }
+        try sendRequests(for: end - world.now)
+        machine.start()
+        let deadline = world.now + 20 * second
+        repeat { try sendRequests(for: second) } while lack != nil && world.now < deadline
+        if let lack { world.fail(111, "after the return of a machine, \(lack)") }
+        world.coverage.count("outages")
+    }
+
+    private func begin(_ outage: Outage, on machine: Machine, wasLeader: Bool, until end: Ticks) {
+        switch outage {
+        case .stop: machine.stop()
+        case .kill: machine.crash()
+        case .powerLoss: machine.cutPower()
+        case .freeze: machine.server?.frozenUntil = end
+        case .cut:
+            var inside = [machine.number, gateways[machine.number].node]
+            if wasLeader, let leader = world.leader { inside.append(leader.node) }
+            let outside = (0..<Network.nodes).filter { !inside.contains($0) }
+            world.network.separate(inside, from: outside, until: end)
+        }
+        guard wasLeader else { return }
+        world.elect(
+            after: world.pick(300...1500) * millisecond,
+            lingering: outage == .cut ? Self.outageTime : 0)
+        // The servers poll the other masters, and so leave a leader that does not close their streams.
+        for other in world.machines where other !== machine { other.server?.connection = nil }
+    }
+
+    /// What keeps a volume from being healthy, with the replicas that its bucket asks for.
+    private var lack: String? {
+        for id in world.oracle.ids where world.register.catalog[id]?.stage != .deleted {
+            if let problem = world.problem(of: id) { return "volume \(id): \(problem)" }
+            let count = world.holders(of: id).count
+            if count < site.replication.copies { return "volume \(id) has \(count) replicas" }
+        }
+        return nil
+    }
+
+    // MARK: Requests
+
+    private func sendRequests(for time: Ticks) throws(Violation) {
+        let end = world.now + time
+        while world.now < end {
+            sendRequest()
+            try world.run(for: min(world.pick(1...500) * millisecond, end - world.now))
+        }
+    }
+
+    private func sendRequest() {
+        let number = world.pick(0...2)
+        let client = GatewayClient(gateways[number], buckets[world.pick(0...buckets.count - 1)])
+        let name = Self.names[world.pick(0...Self.names.count - 1)]
+        let kind = world.pick(1...10)
+        let isChange = kind <= 5 && number != victim?.number && busy.insert(name).inserted
+        let earlier = victim
+        let began = world.now
+        running += 1
+        world.timeline.spawn { [self] in
+            defer { running -= 1 }
+            defer { if isChange { busy.remove(name) } }
+            do {
+                switch kind {
+                case 1...4 where isChange: try await client.put(name)
+                case 5 where isChange: try await client.delete(name)
+                case 6...7: try await client.list()
+                default: try await client.get(name)
+                }
+                world.coverage.count("requests that had to succeed")
+            } catch {
+                guard ![earlier?.number, victim?.number].contains(number) else { return }
+                let metFault = began < (victim?.since ?? 0) + Self.detectionTime
+                if metFault, BucketError.mayHaveChangedName(error) {
+                    return world.coverage.count("changes that an outage interrupted")
+                }
+                world.fail(110, "a request of \(began) at gateway \(number) fails: \(error)")
+            }
+        }
+    }
+
+    /// The space of deleted objects returns through a sweep that nobody forces.
+    private func check(_ bucket: BucketName) throws(Violation) {
+        let gateways = gateways
+        try require("the sweep of \(bucket)") {
+            for gateway in gateways {
+                await gateway.cache.undeleted.store(GatewayRequest(gateway), gateway.cache)
+            }
+            _ = try await Sweep(GatewayClient(gateways[0], bucket).bucket).finish(isForced: false)
+        }
+        site.checker.checkHistories(of: bucket)
+        site.checker.checkSwept(bucket)
+    }
+}

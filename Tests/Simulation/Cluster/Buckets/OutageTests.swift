@@ -1,0 +1,205 @@
+import Allocation
+import BucketMessages
+import Locks
+import Model
+import TestSupport
+import Testing
+
+@testable import Buckets
+@testable import Cluster
+@testable import Master
+@testable import Replication
+
+private let name = Array("object".utf8)
+private let masters = Array(Network.firstMaster..<Network.nodes)
+
+/// One of three machines is away; `tools/dev/simulate --outages` chooses other seeds.
+@Suite(.serialized) struct OutageTests {
+    @Test func outagesNeedNobody() {
+        #expect(ClusterSimulationTests.runChosen(count: 3, .outages).1.failures.map(\.seed) == [])
+    }
+
+    @Test(arguments: [BucketPlant.reducedForGood, .needlessReduction])
+    func aPlantedBugInTheFallbackIsCaught(plant: BucketPlant) {
+        let isCaught = Mutex(false)
+        BackgroundThread {
+            // These seeds have three replicas.
+            let found = stride(from: UInt64(1), to: 20, by: 2).contains {
+                OutageRun(seed: $0, plant: plant).run().violation?.invariant == 100
+                    + plant.invariant
+            }
+            isCaught.withLock { $0 = found }
+        }.join()
+        #expect(isCaught.withLock { $0 })
+    }
+
+    // MARK: Leases
+
+    @Test func aReplicaThatIsCutOffAnswersForNoName() {
+        BucketScript.play(catching: [.noLease]) { run in
+            try run.deleteBesideReader { run.separateFirst(from: [1, 2] + masters) }
+        }
+    }
+
+    @Test func aMemberWaitsOutTheLeaseThatItHasConfirmed() {
+        BucketScript.play(catching: [.memberWithoutPromise]) { run in
+            try run.deleteBesideReader { try run.excludeFirstUnheard() }
+        }
+    }
+
+    @Test func theLeaderWaitsOutTheLeaseThatItHasConfirmed() {
+        BucketScript.play(catching: [.leaderWithoutPromise]) { run in
+            try run.deleteBesideReader {
+                run.separateFirst(from: [1, 2])
+                try run.world.run(for: 3 * second)
+                try run.excludeFirstUnheard()
+            }
+        }
+    }
+
+    @Test func aDeposedLeaderConfirmsNoLease() {
+        BucketScript.play(catching: [.deposedLeader]) { run in
+            try run.deleteBesideReader {
+                let server = try #require(run.world.machines[0].server)
+                let connection = try #require(server.connection)
+                run.separateFirst(from: [1, 2] + masters.filter { $0 != connection.leader.node })
+                run.world.elect(after: 0, lingering: 60 * second)
+                try run.world.run(for: 400 * millisecond)
+                server.connection = connection
+            }
+        }
+    }
+
+    @Test func readsGoOnWithoutMastersAndOneMachine() {
+        BucketScript.play(replication: 2) { run in
+            try run.perform { try await $0.put(name) }
+            run.world.elect(after: 600 * second)
+            run.world.machines[2].cutPower()
+            try run.world.run(for: 5 * second)
+            try run.perform { try await $0.get(name) }
+            try run.perform { try await $0.list() }
+        }
+    }
+
+    @Test func oneOfTwoServersServesReadsAlone() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            let gateway = SimulatedGateway(
+                BucketSite(world, replication: 1), sweepWait: .seconds(180))
+            let bucket = BucketRun.buckets[0]
+            try world.finish {
+                try await BucketLife(GatewayClient(gateway, bucket).bucket).create()
+                try await GatewayClient(gateway, bucket).put(name)
+            }
+            world.elect(after: 600 * second)
+            world.machines[1].cutPower()
+            try world.run(for: 5 * second)
+            let version = try world.finish { try await GatewayClient(gateway, bucket).get(name) }
+            try world.expect(version == 1, "the object")
+        }
+    }
+
+    @Test func aReplicaThatHasMissedTheDeletionOfItsBucketDeniesNoNewObject() {
+        BucketScript.play(replication: 0) { run in
+            let reader = try run.makeReader()
+            let holder = run.world.holders(of: 1)[0]
+            let deletion = try run.start(after: {
+                if case .read(RecordKey.seal) = $0 { true } else { false }
+            }) {
+                try await BucketLife($0.bucket).delete()
+            }
+            run.world.network.separate([holder], from: masters, until: .max)
+            run.world.server(of: run.world.machines[holder]).map { server in
+                run.world.leader?.connections.first { $0.key == server.key }?.close()
+            }
+            try run.finish(deletion)
+            try run.perform { try await BucketLife($0.bucket).create() }
+            try run.perform { try await $0.put(name) }
+            try run.world.outcome(
+                of: run.world.start {
+                    try await GatewayClient(reader, BucketRun.buckets[0]).get(name)
+                })
+        }
+    }
+
+    // MARK: Space
+
+    @Test(arguments: [true, false])
+    func aSweepExpectsOnlyTheChunksWhoseDeleteHasFailed(isRecorded: Bool) {
+        BucketScript.play { run in
+            let large = [UInt8](repeating: 1, count: 32 * (Sweep.harmlessCount + 20))
+            try run.perform {
+                _ = try await BucketObject(name, in: $0.bucket).put(
+                    MemorySource(large), headers: []
+                ) { _ in }
+            }
+            try run.perform { client in
+                client.request.reachesData = false
+                try await BucketObject(name, in: client.bucket).delete { _ in }
+            }
+            try run.world.run(for: 30 * second)
+            if isRecorded {
+                try run.perform {
+                    await $0.bucket.cache.undeleted.store($0.request, $0.bucket.cache)
+                }
+            }
+            let isDue = {
+                try run.world.finish {
+                    try await SweepRecord(of: run.client().bucket).claim(
+                        every: .seconds(30 * 86_400))
+                }
+            }
+            try run.world.expect(
+                try isDue() == isRecorded, "only recorded chunks to advance the sweep")
+            let sweep = try run.start { _ = try await Sweep($0.bucket).finish(isForced: false) }
+            try run.expect(sweep, toEndAs: isRecorded ? nil : .failed)
+            guard isRecorded else { return }
+            run.site.checker.checkSwept(BucketRun.buckets[0])
+            try run.world.expect(try !isDue(), "the sweep to clear the count")
+        }
+    }
+}
+
+extension BucketScript {
+    /// Returns a gateway that knows the bucket's servers, and hears of no change.
+    fileprivate func makeReader() throws -> SimulatedGateway {
+        let reader = SimulatedGateway(site, node: 7, sweepWait: .seconds(180))
+        try world.finish { try await GatewayClient(reader, BucketRun.buckets[0]).list() }
+        world.network.separate([reader.node], from: masters, until: .max)
+        return reader
+    }
+
+    /// Deletes an object after `fault`, while a gateway keeps listing the bucket at the first machine.
+    fileprivate func deleteBesideReader(_ fault: () throws -> Void) throws {
+        try perform { try await $0.put(name) }
+        let reader = try makeReader()
+        world.network.separate([reader.node], from: [1, 2], until: .max)
+        listRepeatedly(at: reader, until: world.now + 15 * second)
+        try world.run(for: 2 * second)
+        try fault()
+        try perform(avoiding: 0) { try await $0.delete(name) }
+        try world.run(for: 5 * second)
+    }
+
+    private func listRepeatedly(at reader: SimulatedGateway, until end: Ticks) {
+        guard world.now < end else { return }
+        _ = world.start { try await GatewayClient(reader, BucketRun.buckets[0]).list() }
+        world.timeline.after(100 * millisecond) { self.listRepeatedly(at: reader, until: end) }
+    }
+
+    fileprivate func separateFirst(from others: [Int]) {
+        world.network.separate([0], from: others, until: .max)
+    }
+
+    /// Has the names go on without the first machine, which the leader takes for silent and so does not tell.
+    fileprivate func excludeFirstUnheard() throws {
+        let leader = try #require(world.leader)
+        let first = try #require(leader.topology.servers[world.key(0)])
+        leader.noteMissedPing(of: first.key, after: first.heartbeatCount)
+        let server = try #require(world.machines[1].server)
+        let volume = try #require(server.volumes[1])
+        _ = server.host.replica(volume)?.suspend(
+            try #require(server.host.activeEpoch(of: volume)).epoch)
+        server.statusChanged()
+        try world.wait(for: "the exclusion") { world.register.catalog[1]?.members.count == 2 }
+    }
+}
