@@ -58,14 +58,29 @@ struct RecordSearch {
             try hasRightChecksum(offset, header, &scanner),
             case .record(let record) = try scanner.examine(offset)
         else { return false }
-        guard scanner.data.version == 3 else { return record.header.size > 0 }
+        guard Self.isCredible(record, version: scanner.data.version, until: until) else {
+            return false
+        }
+        guard scanner.data.version == 3 else { return true }
+        return try !scanner.rejects(record, since: since) && record.fault?.changedByte == nil
+            && record.appendedAt >= since
+    }
+
+    /// Returns whether a scan that has accepted a record would also find it after a gap.
+    ///
+    /// A search asks for more evidence, so a writer that leaves a gap must check what follows it.
+    static func finds(_ record: ScannedRecord, in data: DataFile) -> Bool {
+        let until = RecordScanner(data, from: record.offset, to: record.end).latestTime
+        return isCredible(record, version: data.version, until: until)
+    }
+
+    /// Returns whether a record that verifies is unlikely to be random bytes.
+    private static func isCredible(_ record: ScannedRecord, version: UInt8, until: UInt64) -> Bool {
+        guard version == 3 else { return record.header.size > 0 }
         // Accept a future time if checksum and metadata CRC are valid: the clock may have been wrong.
         let isProven = record.metaCRC == .own && record.header.size > 0
-        guard isProven || record.appendedAt <= until,
-            record.appendedAt >= RecordScanner.earliestTime,
-            try !scanner.rejects(record, since: since), record.fault?.changedByte == nil
-        else { return false }
-        return record.appendedAt >= since
+        return record.appendedAt >= RecordScanner.earliestTime
+            && (isProven || record.appendedAt <= until)
     }
 
     /// Checks the data checksum of a candidate record cheaply, using cached range checksums.

@@ -115,6 +115,8 @@ package struct DataFileWriter {
             where acceptsLoss && BaseReader.isFiller(record.header):
                 appendGap(length: record.length)
             case .record(let record):
+                // The gap would otherwise extend over this record in every index rebuild.
+                if gapEnd == end, !RecordSearch.finds(record, in: data) { try terminate() }
                 try disk { [data, end] () throws(DiskError) in
                     try data.file.copy(
                         from: base, at: record.offset, to: end, length: record.length)

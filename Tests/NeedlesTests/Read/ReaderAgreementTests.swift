@@ -27,6 +27,8 @@ import Testing
         50278,
         // A changed size led to the first record that a copy had appended, past intact ones.
         258_523_215_501_418,
+        // An extraction left a gap before a record with a changed time, at which no scan resumes.
+        231_447_632_131_431,
     ])
     func seedsThatFailedOnceHold(seed: UInt64) throws { try DamagedVolume(seed: seed).check() }
 
