@@ -178,8 +178,8 @@ public final class Volume: Sendable {
     let committer = Committer()
     /// Makes async writers wait while the queue is full.
     let admission = WriteAdmission()
-    /// The number of running calls of ``vacuum()``, for which closing waits.
-    let runningVacuums = Atomic(0)
+    /// The number of running calls that make or commit a compaction, for which closing waits.
+    let runningCompactions = Atomic(0)
     /// The raw value of ``hold``, the current pause of writes.
     let held = Atomic(VolumeHold.none.rawValue)
     let replicaFileStore = ReplicaFileStore()

@@ -4,15 +4,19 @@ extension Volume {
     /// Copies the live needles to a new data file, after reserving space for it.
     ///
     /// Blocks, and obeys the store's rate limit. Reads, writes and deletes continue on the old file
-    /// until ``commitCompaction()``.
-    public func compact() throws(NeedleError) { try compactor.prepare(for: self) }
+    /// until ``commitCompaction()``. Closing the volume discards the copy.
+    public func compact() throws(NeedleError) {
+        _ = try delayingClose { () throws(NeedleError) in try compactor.prepare(for: self) }
+    }
 
     /// Switches to the copy that ``compact()`` made.
     ///
     /// Writes wait for the last few records to be copied.
     /// - Returns: how long writes waited, in nanoseconds.
     @discardableResult
-    public func commitCompaction() throws(NeedleError) -> UInt64 { try compactor.commit(for: self) }
+    public func commitCompaction() throws(NeedleError) -> UInt64 {
+        try delayingClose { () throws(NeedleError) in try compactor.commit(for: self) }
+    }
 
     /// Discards the copy that ``compact()`` made, if there is one.
     public func discardCompaction() { compactor.discard(for: self) }
@@ -25,4 +29,13 @@ extension Volume {
         state.withLock { $0.isCompacting } && compactor.prepared.withLock { $0 == nil }
     }
 
+    /// Runs a step of a compaction, for which closing waits; throws if closing has begun.
+    private func delayingClose<Value>(_ step: () throws(NeedleError) -> Value) throws(NeedleError)
+        -> Value
+    {
+        runningCompactions.add(1, ordering: .sequentiallyConsistent)
+        defer { runningCompactions.subtract(1, ordering: .sequentiallyConsistent) }
+        if committer.isClosed { throw .closed(id) }
+        return try step()
+    }
 }

@@ -172,8 +172,9 @@ extension Volume {
     /// Blocks.
     func finish() {
         committer.close()
-        // A vacuum now gives up, and must remove its files before another store owns the directory.
-        while runningVacuums.load(ordering: .sequentiallyConsistent) > 0 { usleep(1000) }
+        // A compaction now gives up, and must remove its files before another store owns the directory.
+        while runningCompactions.load(ordering: .sequentiallyConsistent) > 0 { usleep(1000) }
+        discardCompaction()
         let finished: Result<Void, NeedleError> = Result { () throws(NeedleError) in
             try exclusively { () throws(NeedleError) in
                 try self.syncIfDirty()

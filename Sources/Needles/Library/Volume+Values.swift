@@ -145,9 +145,6 @@ extension Volume {
     /// another vacuum of the volume is running, or if the store is closed meanwhile.
     public func vacuum() async throws(NeedleError) {
         try await WorkerPool.performAlone("vacuum") { () throws(NeedleError) in
-            self.runningVacuums.add(1, ordering: .sequentiallyConsistent)
-            defer { self.runningVacuums.subtract(1, ordering: .sequentiallyConsistent) }
-            if self.committer.isClosed { throw .closed(self.id) }
             try self.compact()
             try self.commitCompaction()
         }

@@ -71,7 +71,8 @@ import Testing
         #expect(try await eventually { try openFiles().isEmpty })
     }
 
-    @Test func `every shutdown waits for a running vacuum`() async throws {
+    @Test(arguments: [true, false])
+    func `every shutdown waits for a running vacuum or compaction`(commits: Bool) async throws {
         let store = try await open()
         let volume = try await store.openVolume(1)
         try await volume.put([1], at: 1)
@@ -84,7 +85,12 @@ import Testing
             }
             return nil
         }
-        let vacuum = Task { try await volume.vacuum() }
+        let vacuum = Task {
+            if commits { return try await volume.vacuum() }
+            try await WorkerPool.performAlone("compact") { () throws(NeedleError) in
+                try volume.compact()
+            }
+        }
         try #require(try await eventually { isCopying.load(ordering: .relaxed) })
         let shutdowns = (0..<2).map { _ in
             Task {
@@ -101,6 +107,23 @@ import Testing
         #expect(try await again.openVolume(1).value(at: 1) == [1])
         await again.shutdown()
         _ = await vacuum.result
+    }
+
+    @Test func `a closed volume leaves the compaction of the next store alone`() async throws {
+        let store = try await open()
+        let closed = try await store.openVolume(1)
+        try await closed.put([1], at: 1)
+        try closed.compact()
+        await store.shutdown()
+        #expect(!scratch.names.contains { $0.hasSuffix(".cpd") })
+        let again = try await open()
+        let volume = try await again.openVolume(1)
+        try volume.compact()
+        #expect(throws: NeedleError.closed(1)) { try closed.commitCompaction() }
+        closed.discardCompaction()
+        #expect(throws: Never.self) { try volume.commitCompaction() }
+        #expect(try await volume.value(at: 1) == [1])
+        await again.shutdown()
     }
 
     @Test func `a volume whose data file is missing does not start empty`() async throws {
