@@ -107,6 +107,36 @@ import Testing
         #expect(scope.covers(bucket, Array("a.jpg".utf8), isListing: true) == isCovered)
     }
 
+    @Test(arguments: [
+        // These match the bucket's name, but select objects by the end of theirs.
+        ("*.jpg", "a.jpg", false), ("*cs", "pics", false), ("p*s", "pics", false),
+        // These match no object of the bucket, so they can only name it.
+        ("pic?", "pics", true), ("p?cs", "pics", true), ("pic?", "picsa", false),
+        // These cover every object.
+        ("p?cs/*", "pics", true), ("*cs/*", "pics", true), ("*ic*", "pics", true),
+        ("*/a/*", "pics", false), ("pics/?*", "pics", false), ("pics/*.jpg", "pics", false),
+    ])
+    func aListingWithoutAPrefixShowsNoNameThatThePatternExcludes(
+        pattern: String, bucket: String, isAllowed: Bool
+    ) throws {
+        for right in ["List", "Admin"] {
+            let grant = try #require(Identity.Grant("\(right):\(pattern)"))
+            let identity = Identity(name: "key", grants: [grant])
+            for query in ["", "?versions", "?uploads"] {
+                let call = try S3Call.parsing("GET /\(bucket)\(query)")
+                #expect(((try? identity.authorize(Operation(call), call)) != nil) == isAllowed)
+            }
+        }
+    }
+
+    @Test(arguments: ["*cs", "pic?"]) func aPatternCanNameTheBucketsOfAnAdmin(pattern: String)
+        throws
+    {
+        let identity = Identity(
+            name: "key", grants: [try #require(Identity.Grant("Admin:\(pattern)"))])
+        try identity.authorize(.createBucket, .parsing("PUT /pics"))
+    }
+
     @Test func aPolicyOpensTheSourceOfACopyButNotItsTarget() throws {
         let line = "PUT /pics/a/c?x-amz-copy-source=pics/a/b"
         #expect(try allows(line, "writer", isPublic: true))

@@ -56,11 +56,13 @@ enum Scope: Sendable, CustomStringConvertible {
         return switch self {
         case .prefix(let start): start.isEmpty || path.starts(with: start)
         case .object(let only): !isListing && path == only
+        // A listing shows every name that continues its prefix, so the pattern must allow that too.
+        // One such as `*.jpg` selects objects, even if it happens to match the bucket's name.
+        case .pattern(let pattern) where isListing && pattern.contains(Self.anyBytes):
+            pattern.last == Self.anyBytes && Self.matches(path, pattern)
         // As in SeaweedFS, a call for the bucket itself matches the bucket's name without a slash.
         case .pattern(let pattern) where name.isEmpty: Self.matches(path.dropLast(), pattern)
-        // A listing shows every name that continues its prefix, so the pattern must allow that too.
-        case .pattern(let pattern):
-            (!isListing || pattern.last == Self.anyBytes) && Self.matches(path, pattern)
+        case .pattern(let pattern): !isListing && Self.matches(path, pattern)
         }
     }
 
