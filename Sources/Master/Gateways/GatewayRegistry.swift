@@ -13,7 +13,14 @@ package struct GatewayRegistry: Sendable {
     package init(_ core: MasterCore) { self.core = core }
 
     private var roster: GatewayRoster {
-        GatewayRoster(note: MasterNote.gateways.bytes(in: core.consensus.state))
+        let note = MasterNote.gateways.bytes(in: core.consensus.state)
+        guard !note.isEmpty else { return GatewayRoster() }
+        if let known = core.shared.withLock({ $0.leader?.gateways.decoded }), known.note == note {
+            return known.roster
+        }
+        let roster = GatewayRoster(note: note)
+        core.shared.withLock { $0.leader?.gateways.decoded = (note, roster) }
+        return roster
     }
 
     /// The gateways; a follower knows only those in the roster, and not how they are doing.

@@ -65,6 +65,8 @@ package struct Gateways: Sendable {
     /// The processes in the order of their first reports, so that the roster does not flip between two
     /// that share an address.
     private var processes: [Process] = []
+    /// The roster that was decoded last, because reports and status read it far more often than it changes.
+    var decoded: (note: [UInt8], roster: GatewayRoster)?
 
     init(since termStart: Time) { self.termStart = termStart }
 

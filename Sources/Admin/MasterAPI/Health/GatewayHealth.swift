@@ -97,7 +97,8 @@ struct GatewayHealth {
     }
 
     private var differentKeys: HealthIssue {
-        let sets = keySets.count > 1 ? keySets : []
+        let all = keySets
+        let sets = all.count > 1 ? all : []
         return HealthIssue(
             .attention, "The keys of the S3 gateways differ",
             reasons: sets.enumerated().map { "set \($0 + 1): \($1.listed(8))" }.limited,
@@ -118,6 +119,10 @@ struct GatewayHealth {
             remedy:
                 "A gateway of release 0.6 also accepts some keys that later ones refuse, so upgrade it soon."
         )
+    }
+
+    private var hasSwitchedOffKeys: Bool {
+        reports.contains { $0.report.findings.contains { $0.kind == .switchedOff } }
     }
 
     private func findings(_ kind: KeyFinding.Kind) -> HealthIssue {
@@ -190,7 +195,7 @@ struct GatewayHealth {
             "weed_s3_keys_switched_off",
             "1 if a gateway cannot obey what limits a key, otherwise 0."
         ) {
-            $0.add(findings(.switchedOff).reasons.isEmpty ? 0 : 1)
+            $0.add(hasSwitchedOffKeys ? 1 : 0)
         }
     }
 }
