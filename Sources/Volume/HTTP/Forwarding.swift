@@ -3,9 +3,13 @@ import HTTPServer
 import Model
 import Replication
 
-extension HTTPRequest {
+extension Query {
     /// Whether the request changes only this server's replica, as SeaweedFS's servers ask.
-    var isForOneReplica: Bool { hasQuery && query["type"] == "replicate" }
+    var isForOneReplica: Bool { self["type"] == "replicate" }
+}
+
+extension HTTPRequest {
+    var isForOneReplica: Bool { hasQuery && query.isForOneReplica }
 
     /// Whether another volume server replicated or forwarded this request to this one.
     ///
@@ -13,7 +17,7 @@ extension HTTPRequest {
     var isFromServer: Bool {
         guard hasQuery else { return false }
         let query = query
-        return query["type"] == "replicate" || query["proxied"] == "true"
+        return query.isForOneReplica || query["proxied"] == "true"
     }
 }
 

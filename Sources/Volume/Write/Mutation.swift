@@ -102,7 +102,7 @@ package struct Mutation: Sendable {
     /// Creates a change from the request of a client, or of a replica in compatibility mode.
     package init(_ kind: Kind, _ id: FileID, _ request: HTTPRequest, _ query: Query?) {
         self.init(kind, id)
-        guard query?["type"] != "replicate" else {
+        guard query?.isForOneReplica != true else {
             origin = .replica(version: ChangeVersions.version(of: request))
             appendedAt = request.withHeader(Mutation.appendedHeader, MemberMessage.number)
             return
