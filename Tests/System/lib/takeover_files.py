@@ -3,13 +3,12 @@
 import hashlib
 import json
 import os
-import struct
 import threading
-import zlib
 
 from cells import Fault, check, run
 from harness import LOOPBACK, Client, upload
 from load import EMPTY, Load
+from noise_png import noise_png
 
 # Of a hundred files.
 SHARES = {"text": 25, "image": 15, "empty": 3, "lives": 7, "filer": 12, "s3": 12, "small": 26}
@@ -19,13 +18,7 @@ CHUNKED = 8
 def picture(rng):
     """A PNG of random points."""
     side = rng.randrange(8, 60)
-    rows = b"".join(b"\0" + rng.randbytes(3 * side) for _ in range(side))
-
-    def part(name, data):
-        return struct.pack(">I", len(data)) + name + data + struct.pack(">I", zlib.crc32(name + data))
-
-    head = struct.pack(">IIBBBBB", side, side, 8, 2, 0, 0, 0)
-    return b"\x89PNG\r\n\x1a\n" + part(b"IHDR", head) + part(b"IDAT", zlib.compress(rows)) + part(b"IEND", b"")
+    return noise_png(rng, side, side)
 
 
 def text(rng):

@@ -14,7 +14,6 @@ import shutil
 import struct
 import subprocess
 import sys
-import zlib
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -24,6 +23,7 @@ import python_tools
 from cells import check
 from harness import LOOPBACK
 from local_cluster import run_scenarios
+from noise_png import noise_png
 from s3_client import AWS_VARIABLES, GatewayCluster
 from skips import skip
 
@@ -120,9 +120,7 @@ def mc(lab, _):
 def examples(lab, random):
     code = lab.here("\n".join(re.findall(r"(?s)```python\n(.*?)```", MANUAL))) + "print(upload)"
     thumbnail, upload = (url.removeprefix(lab.here("http://127.0.0.1:8333")) for url in lab.program_output(sys.executable, "-c", code).split())
-    pixels = b"".join(b"\0" + random.randbytes(1200) for _ in range(100))
-    blocks = [b"IHDR" + struct.pack(">IIBB3x", 400, 100, 8, 2), b"IDAT" + zlib.compress(pixels), b"IEND"]
-    image = b"\x89PNG\r\n\x1a\n" + b"".join(struct.pack(">I", len(block) - 4) + block + struct.pack(">I", zlib.crc32(block)) for block in blocks)
+    image = noise_png(random, 400, 100)
     # A browser adds the type, for which the manual asks for Signature Version 4.
     check(lab.s3.fetch("PUT", upload, image, {"Content-Type": "image/png"}).status == 200, "the presigned upload is refused")
     reply = lab.s3.fetch("GET", thumbnail)

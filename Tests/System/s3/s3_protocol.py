@@ -40,6 +40,7 @@ from bucket_files import write_bucket
 from cells import check
 from harness import LOOPBACK
 from local_cluster import run_scenarios
+from noise_png import noise_png
 from s3_client import AWS_VARIABLES, S3, GatewayCluster, sha256
 
 MIB = 1 << 20
@@ -249,9 +250,7 @@ def expiry(lab, _):
 def images(lab, random):
     s3 = lab.begin()
     # The noise makes the file longer than one chunk.
-    pixels = b"".join(b"\0" + random.randbytes(3600) for _ in range(600))
-    blocks = [b"IHDR" + struct.pack(">IIBB3x", 1200, 600, 8, 2), b"IDAT" + zlib.compress(pixels), b"IEND"]
-    original = s3.put("pics/a", b"\x89PNG\r\n\x1a\n" + b"".join(struct.pack(">I", len(block) - 4) + block + struct.pack(">I", zlib.crc32(block)) for block in blocks))
+    original = s3.put("pics/a", noise_png(random, 1200, 600))
     small = s3.expect(200, "GET", "pics/a", query=(query := {"width": 40}))
     check((struct.unpack(">II", small.body[16:24]), small.headers["content-type"]) == ((40, 20), "image/png"), "the image is not resized")
     s3.expect(304, "GET", "pics/a", query=query, headers={"if-none-match": small.headers["etag"]})

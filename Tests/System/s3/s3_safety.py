@@ -20,7 +20,6 @@ import struct
 import subprocess
 import sys
 import time
-import zlib
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -29,6 +28,7 @@ import search_path  # noqa: F401
 from cells import check
 from harness import LOOPBACK
 from local_cluster import run_scenarios
+from noise_png import noise_png
 from processes import peak_memory
 from s3_client import S3, GatewayCluster
 from s3_protocol import MIB, gives, signed_form, signed_url
@@ -123,9 +123,7 @@ def thumbnails(lab, random):
         return struct.unpack(">II", client.get("pics/a", query=query)[16:24])
     lab.keys(anonymous=["Read"])
     s3, stranger = lab.watched("-images.workers=1"), "GET /pics/a?width={} HTTP/1.1\r\nHost: a\r\n\r\n"
-    pixels = b"".join(b"\0" + random.randbytes(3600) for _ in range(800))
-    blocks = [b"IHDR" + struct.pack(">IIBB3x", 1200, 800, 8, 2), b"IDAT" + zlib.compress(pixels), b"IEND"]
-    s3.put("pics/a", b"\x89PNG\r\n\x1a\n" + b"".join(struct.pack(">I", len(block) - 4) + block + struct.pack(">I", zlib.crc32(block)) for block in blocks))
+    s3.put("pics/a", noise_png(random, 1200, 800))
     check([size(client, width=100, height=1600) for client in (s3, S3(s3.port, None))] == [(100, 1600), (50, 800)], "the sizes are wrong")
     queued, made = 'weed_s3_image_tasks{state="queued"}', "weed_s3_image_seconds_count"
     with contextlib.ExitStack() as stack:
