@@ -13,7 +13,7 @@ import Testing
         for number in 0..<100 {
             log.note(.notImplemented("feature \(number)"), of: request, by: nil)
             log.note(.notImplemented("tags"), of: request, by: app)
-            log.note(.denied("no"), of: request, by: app)
+            log.note(S3Error(.accessDenied, "no"), of: request, by: app)
         }
         log.note(.notImplemented("versioning"), of: request, by: app)
         let all = lines.withLock { $0 }

@@ -2,9 +2,9 @@ import HTTPServer
 import Locks
 import Log
 
-/// Logs the failures that an operator can fix, at a rate that strangers cannot raise.
+/// Logs the failures that an operator can fix, at a rate that anonymous callers cannot raise.
 final class FailureLog: Sendable {
-    /// The lines that share a limit; signed requests have their own, which strangers cannot use up.
+    /// The lines that share a limit; signed requests have their own, which others cannot use up.
     private struct Kind: Hashable {
         let code: S3ErrorCode
         let isSigned: Bool

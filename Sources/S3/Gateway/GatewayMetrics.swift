@@ -1,7 +1,7 @@
 import Locks
 import Metrics
 
-/// Counts a gateway's requests; no label comes from a client, so strangers cannot add series.
+/// Counts a gateway's requests; no label comes from a client, so clients cannot add series.
 final class GatewayMetrics: Sendable {
     private struct Series: Hashable {
         let operation: Operation?

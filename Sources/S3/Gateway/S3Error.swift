@@ -17,23 +17,11 @@ struct S3Error: Error, Equatable {
     /// Whether the cluster is at fault, and not the request.
     var isOutage: Bool { status >= 500 && code != .notImplemented }
 
-    static func invalidArgument(_ message: String) -> S3Error {
-        S3Error(.invalidArgument, message)
-    }
-    static func invalidRequest(_ message: String) -> S3Error {
-        S3Error(.invalidRequest, message)
-    }
-    static func malformedXML(_ message: String) -> S3Error { S3Error(.malformedXML, message) }
-    static func denied(_ message: String) -> S3Error { S3Error(.accessDenied, message) }
-    static func invalidKey(_ message: String) -> S3Error {
-        S3Error(.invalidAccessKeyId, message)
-    }
-
     static func notImplemented(_ feature: String) -> S3Error {
         S3Error(.notImplemented, "this gateway does not support \(feature)")
     }
 
-    static let expired = denied("Request has expired")
+    static let expired = S3Error(.accessDenied, "Request has expired")
     static let clientHasLeft = S3Error(
         .requestTimeout, "the client has closed its connection before the response")
 

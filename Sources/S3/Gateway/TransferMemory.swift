@@ -19,7 +19,7 @@ final class TransferMemory: Sendable {
         private let memory: TransferMemory
         private var bytes: UInt64 = 0
         var claimant: Claimant {
-            willSet { assert(bytes == 0, "memory returns to whoever took it") }
+            willSet { assert(bytes == 0, "memory returns to the claimant that took it") }
         }
 
         init(of memory: TransferMemory, for claimant: Claimant) {

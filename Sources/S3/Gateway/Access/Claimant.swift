@@ -12,9 +12,9 @@ struct Claimant: Hashable, Sendable {
     }
 
     var group = Group.anonymous
-    /// The client, so that one stranger cannot take the whole share of the others.
+    /// The client, so that one public caller cannot take the whole share of the others.
     let address: IPAddress?
 
-    /// Whether the callers of the group may be strangers.
+    /// Whether the callers of the group need no key of their own.
     var isPublic: Bool { if case .signed = group { false } else { true } }
 }

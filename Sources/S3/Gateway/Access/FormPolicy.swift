@@ -27,7 +27,7 @@ struct FormPolicy {
             )
         }
         guard now < expiry else {
-            throw S3Error.denied("Invalid according to Policy: Policy expired.")
+            throw S3Error(.accessDenied, "Invalid according to Policy: Policy expired.")
         }
         var covered = Self.exempt
         for condition in conditions {
@@ -41,7 +41,8 @@ struct FormPolicy {
                         ? values.allSatisfy({ $0.utf8.starts(with: wanted.utf8) })
                         : value.isExactly(wanted)
                 else {
-                    throw S3Error.denied(
+                    throw S3Error(
+                        .accessDenied,
                         "the field \(name.debugDescription) does not meet the form's policy")
                 }
                 covered.insert(name)
@@ -50,7 +51,8 @@ struct FormPolicy {
         // A field without a condition would let the holder of the form choose it, as a header or a key.
         for name in form.items.map(\.name) + ["bucket"]
         where !covered.contains(name) && !name.hasPrefix("x-ignore-") {
-            throw S3Error.denied(
+            throw S3Error(
+                .accessDenied,
                 "the form's policy has no condition for the field \(name.debugDescription)")
         }
     }
@@ -58,7 +60,7 @@ struct FormPolicy {
     /// Verifies the signature of the policy, in version 4 or 2.
     private static func signer(of form: Fields, _ keys: KeyRing) throws -> Identity {
         guard let policy = form["policy"] else {
-            throw S3Error.invalidArgument("a signed form needs the field policy")
+            throw S3Error(.invalidArgument, "a signed form needs the field policy")
         }
         if let claim = try SignatureClaim(parameters: { form[$0.lowercased()] }) {
             let (identity, key) = try claim.signer(in: keys)
@@ -70,7 +72,8 @@ struct FormPolicy {
                 return owner
             }
         } else {
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "a form with a policy needs the fields of a signature before its file")
         }
         throw S3Error(

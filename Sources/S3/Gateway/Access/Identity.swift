@@ -62,7 +62,7 @@ struct Identity: Sendable {
     /// Returns whether the list of buckets shows a bucket to the identity.
     func sees(_ bucket: BucketName) -> Bool { knows(bucket, by: rightToSeeBuckets) }
 
-    /// Strangers need `List`, because a bucket's name may be the only secret in a public link.
+    /// Anonymous callers need `List`, because a bucket's name may be the only secret in a public link.
     private var rightToSeeBuckets: Right? { name == Self.nobody.name ? .list : nil }
 
     func require(_ right: Right, _ bucket: BucketName, _ name: [UInt8] = []) throws {
@@ -70,7 +70,9 @@ struct Identity: Sendable {
     }
 
     private func refusal(_ right: Right, _ bucket: BucketName) -> S3Error {
-        .denied("\(name) lacks the action \(right.rawValue):\(bucket) in the gateway's key file")
+        S3Error(
+            .accessDenied,
+            "\(name) lacks the action \(right.rawValue):\(bucket) in the gateway's key file")
     }
 
     /// Throws unless the identity may make a call; a batch delete also checks each of its names.
@@ -81,7 +83,7 @@ struct Identity: Sendable {
             let right = rightToSeeBuckets
             guard grants.contains(where: { [right ?? $0.right, .admin].contains($0.right) }) else {
                 let missing = right.map { "lacks the action \($0.rawValue)" } ?? "has no action"
-                throw S3Error.denied("\(name) \(missing) in the gateway's key file")
+                throw S3Error(.accessDenied, "\(name) \(missing) in the gateway's key file")
             }
             return
         }

@@ -13,7 +13,7 @@ enum LegacyURL {
         guard let signature = call.query["Signature"],
             let expiry = call.query["Expires"].flatMap({ Int64($0) })
         else {
-            throw S3Error.denied("a URL with AWSAccessKeyId needs Signature and Expires")
+            throw S3Error(.accessDenied, "a URL with AWSAccessKeyId needs Signature and Expires")
         }
         guard now < expiry else { throw S3Error.expired }
         let headers = call.headers.items.filter { $0.name.hasPrefix("x-amz-") }.sorted(by: <)

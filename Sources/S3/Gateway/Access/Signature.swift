@@ -46,7 +46,8 @@ struct Signature {
         -> [UInt8]
     {
         guard let payload = call["x-amz-content-sha256"] ?? claim.defaultPayload else {
-            throw S3Error.invalidRequest(
+            throw S3Error(
+                .invalidRequest,
                 "a signed request with a body needs x-amz-content-sha256, such as \(unsignedPayload)"
             )
         }
@@ -89,7 +90,7 @@ struct Signature {
             guard case let name = sent.items[index].name, name.hasPrefix("x-amz-"),
                 name != "x-amz-content-sha256"
             else { continue }
-            throw S3Error.denied("the header \(name) is not signed")
+            throw S3Error(.accessDenied, "the header \(name) is not signed")
         }
         text.append(UInt8(ascii: "\n"))
         line(claim.signedHeaders)

@@ -7,8 +7,8 @@ struct SignatureClaim {
     /// How far a request's time may be from the gateway's, in seconds.
     private static let skewLimit: Int64 = 900
     private static let lifetimeLimit: Int64 = 7 * 86_400
-    private static let unsupported = S3Error.invalidRequest(
-        "sign the request with \(SigningKey.algorithm), also called s3v4")
+    private static let unsupported = S3Error(
+        .invalidRequest, "sign the request with \(SigningKey.algorithm), also called s3v4")
 
     private(set) var credential: [UInt8] = []
     private(set) var signedHeaders: [UInt8] = []
@@ -56,7 +56,7 @@ struct SignatureClaim {
             start = end + 1
         }
         guard let time = call["x-amz-date"] ?? call["date"].map(Self.time(ofDate:)) else {
-            throw S3Error.denied("a signed request needs x-amz-date")
+            throw S3Error(.accessDenied, "a signed request needs x-amz-date")
         }
         self.time = time
         defaultPayload = call.http.hasBody ? nil : Signature.emptyDigest
@@ -88,7 +88,7 @@ struct SignatureClaim {
     /// Throws unless a header is at most 15 minutes off, or a URL is within its lifetime.
     func checkTime(now: Int64) throws {
         guard let second = Self.second(time) else {
-            throw S3Error.denied("the request needs an x-amz-date such as 20260102T150405Z")
+            throw S3Error(.accessDenied, "the request needs an x-amz-date such as 20260102T150405Z")
         }
         guard let text = lifetime else {
             guard abs(now - second) > Self.skewLimit else { return }
@@ -100,7 +100,8 @@ struct SignatureClaim {
             throw malformed("X-Amz-Expires must be at most \(Self.lifetimeLimit) seconds")
         }
         guard (second - Self.skewLimit..<second + lifetime).contains(now) else {
-            throw now < second ? .denied("the URL is not valid yet") : S3Error.expired
+            throw now < second
+                ? S3Error(.accessDenied, "the URL is not valid yet") : S3Error.expired
         }
     }
 

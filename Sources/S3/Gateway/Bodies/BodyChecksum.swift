@@ -48,7 +48,7 @@ struct BodyChecksum {
                 .filter { !["algorithm", "mode", "type"].contains($0) }
             guard let name = names.first else { return nil }
             guard Set(names).count == 1 else {
-                throw S3Error.invalidRequest("a request can have one x-amz-checksum")
+                throw S3Error(.invalidRequest, "a request can have one x-amz-checksum")
             }
             try self.init(named: name)
         }

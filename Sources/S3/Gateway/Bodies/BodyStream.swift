@@ -7,6 +7,18 @@ protocol RawBody: AnyObject {
     func next() async throws -> ByteBuffer?
 }
 
+extension RawBody {
+    /// Replaces a used piece with the next one, and returns whether `pending` has bytes.
+    func refill(_ pending: inout ByteBuffer) async throws -> Bool {
+        if pending.readableBytes == 0 {
+            // A used piece would keep the connection's whole receive buffer during the wait.
+            pending = ByteBuffer()
+            pending = try await next() ?? ByteBuffer()
+        }
+        return pending.readableBytes > 0
+    }
+}
+
 /// Reads a body no faster than its consumer asks for it; it is confined to the request's event loop.
 ///
 /// The connection pushes pieces through `BodySink`, and the consumer pulls them with ``next()``.

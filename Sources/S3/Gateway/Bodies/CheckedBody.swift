@@ -23,8 +23,6 @@ final class CheckedBody: ObjectSource {
     private let memory: TransferMemory.Share
     /// The memory of the bytes that ``read(_:)`` is collecting, or has last returned.
     private var held = 0
-    /// Whether the reader has asked for more than its first bytes, and so has stored those.
-    private var isUnderWay = false
 
     /// Takes content that has no framing of its own, such as the file of a form.
     init(
@@ -62,14 +60,16 @@ final class CheckedBody: ObjectSource {
             self.raw = ChunkedBody(raw, signedAfter: signature)
         case let digest where digest.utf8.count == 64: sha256 = RunningDigest(.sha256)
         default:
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "x-amz-content-sha256 is neither a digest nor a supported way of signing")
         }
         if self.raw is ChunkedBody {
             announced = call["x-amz-decoded-content-length"].flatMap { UInt64($0) }
         } else if let decoded = call["x-amz-decoded-content-length"], UInt64(decoded) != announced {
             // The framing of the chunks would be stored as content.
-            throw S3Error.invalidRequest(
+            throw S3Error(
+                .invalidRequest,
                 "a body in aws-chunked needs an x-amz-content-sha256 that begins with STREAMING")
         }
         guard let announced else { return }
@@ -95,21 +95,17 @@ final class CheckedBody: ObjectSource {
     /// The caller must have released the bytes of the previous call.
     func read(_ count: Int) async throws -> ByteBuffer {
         memory.giveBack(UInt64(exchange(&held, with: 0)))
-        isUnderWay = received > 0
+        // A reader that asks for more than its first bytes has stored those.
+        let isUnderWay = received > 0
         var bytes = ByteBuffer()
         while case let left = count - bytes.readableBytes, left > 0 {
-            if pending.readableBytes == 0 {
-                // A used piece would keep the connection's whole receive buffer during the wait.
-                pending = ByteBuffer()
-                pending = try await raw.next() ?? ByteBuffer()
-            }
-            guard pending.readableBytes > 0,
+            guard try await raw.refill(&pending),
                 let piece = pending.readSlice(length: min(left, pending.readableBytes))
             else { break }
             received += UInt64(piece.readableBytes)
             sha256?.update(piece.readableBytesSpan)
             checksum?.update(piece)
-            try await hold(bytes.readableBytes + piece.readableBytes, of: count)
+            try await hold(bytes.readableBytes + piece.readableBytes, of: count, waits: isUnderWay)
             // A piece that is the whole result needs no copy, and is held only while it is stored.
             if piece.readableBytes == count { return piece }
             bytes.reserveCapacity(minimumWritableBytes: held - bytes.readableBytes)
@@ -119,10 +115,10 @@ final class CheckedBody: ObjectSource {
     }
 
     /// Takes the memory for `arrived` bytes, in doubling steps so that few of them are copied twice.
-    private func hold(_ arrived: Int, of count: Int) async throws {
+    private func hold(_ arrived: Int, of count: Int, waits: Bool) async throws {
         guard arrived > held else { return }
         let size = min(count, 1 << (Int.bitWidth - (arrived - 1).leadingZeroBitCount))
-        if isUnderWay {
+        if waits {
             try await memory.takePatiently(UInt64(size - held))
         } else {
             try memory.take(UInt64(size - held))

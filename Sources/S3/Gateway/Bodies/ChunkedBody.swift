@@ -30,7 +30,7 @@ final class ChunkedBody: RawBody {
         }
         if chunk == nil, !hasEnded { try await beginChunk() }
         guard let left = chunk?.left else { return nil }
-        guard try await fill(),
+        guard try await raw.refill(&pending),
             let piece = pending.readSlice(length: min(left, pending.readableBytes))
         else { throw Self.malformed }
         chunk?.left -= piece.readableBytes
@@ -72,19 +72,10 @@ final class ChunkedBody: RawBody {
             claimed, ofDigest: HashFunction.sha256.digest(Array(text.utf8)), isTrailer: true)
     }
 
-    private func fill() async throws -> Bool {
-        if pending.readableBytes == 0 {
-            // A used piece would keep the connection's whole receive buffer during the wait.
-            pending = ByteBuffer()
-            pending = try await raw.next() ?? ByteBuffer()
-        }
-        return pending.readableBytes > 0
-    }
-
     /// Returns the next line without its end, or `nil` at the end of the body.
     private func line() async throws -> String? {
         var bytes: [UInt8] = []
-        while try await fill() {
+        while try await raw.refill(&pending) {
             while let byte = pending.readInteger(as: UInt8.self) {
                 if byte == 0x0a {
                     return String(

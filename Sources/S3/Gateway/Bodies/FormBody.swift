@@ -47,7 +47,7 @@ final class FormBody: RawBody {
                 found[found.count - 1].value += bytes.readableBytesView.prefix(Self.fieldsLimit)
                 size += bytes.readableBytes
             case .partEnd: break
-            case .end: throw S3Error.invalidArgument("the form needs a field named file")
+            case .end: throw S3Error(.invalidArgument, "the form needs a field named file")
             }
         }
         throw S3Error(
@@ -62,12 +62,12 @@ final class FormBody: RawBody {
         var size = 0
         for (name, bytes) in found {
             guard let text = String(validating: bytes, as: UTF8.self) else {
-                throw S3Error.invalidArgument("the fields of a form must be UTF-8")
+                throw S3Error(.invalidArgument, "the fields of a form must be UTF-8")
             }
             let pieces = text.split(separator: "${filename}", omittingEmptySubsequences: false)
             size += (pieces.count - 1) * base.utf8.count
             guard size <= Self.fieldsLimit else {
-                throw S3Error.invalidArgument("the file's name is too long")
+                throw S3Error(.invalidArgument, "the file's name is too long")
             }
             fields.add(name, pieces.joined(separator: String(base)))
         }

@@ -27,7 +27,8 @@ struct UploadChecksum {
             }
         self.type = type?.uppercased() ?? types[0]
         guard types.contains(self.type) else {
-            throw S3Error.invalidRequest(
+            throw S3Error(
+                .invalidRequest,
                 "with \(algorithm), \(Self.typeHeader) must be \(types.joined(separator: " or "))")
         }
     }
@@ -53,7 +54,8 @@ struct UploadChecksum {
             guard let own = part.checksum, own.algorithm == algorithm,
                 let bytes = Base64.decode(own.value)
             else {
-                throw S3Error.invalidRequest(
+                throw S3Error(
+                    .invalidRequest,
                     "a part has no \(algorithm): begin the upload with \(Self.algorithmHeader)")
             }
             if type == Self.full {

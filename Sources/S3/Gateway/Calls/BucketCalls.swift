@@ -112,7 +112,8 @@ struct BucketCalls {
         guard (1...Self.deleteLimit).contains(objects.count),
             objects.allSatisfy({ $0["Key"]?.isEmpty == false })
         else {
-            throw S3Error.malformedXML(
+            throw S3Error(
+                .malformedXML,
                 "the document must have 1 to \(Self.deleteLimit) objects, each with a Key")
         }
         let results = await Self.concurrently(objects) {

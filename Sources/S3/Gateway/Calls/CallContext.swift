@@ -78,7 +78,8 @@ final class CallContext {
     private func accept(_ owner: Identity?, isPresigned: Bool, now: Int64) throws {
         guard let owner else { return }
         guard now < owner.expiresAt else {
-            throw S3Error.invalidKey("the access key has expired, as the gateway's key file says")
+            throw S3Error(
+                .invalidAccessKeyId, "the access key has expired, as the gateway's key file says")
         }
         signer = owner
         memory.claimant.group = isPresigned ? .presigned(owner.keyID) : .signed(owner.keyID)
@@ -147,7 +148,8 @@ final class CallContext {
                 guard allowsRange, let asked = RangeRequest(text), let first = asked.first,
                     let last = asked.last
                 else {
-                    throw S3Error.invalidArgument(
+                    throw S3Error(
+                        .invalidArgument,
                         "x-amz-copy-source-range is for parts, and must be bytes=first-last")
                 }
                 guard last < record.size else {
@@ -159,7 +161,7 @@ final class CallContext {
                 range = first..<last + 1
             }
             guard range.count <= Self.contentLimit else {
-                throw S3Error.invalidRequest("copy more than 5 GiB in parts")
+                throw S3Error(.invalidRequest, "copy more than 5 GiB in parts")
             }
             // One chunk is read while another is filled.
             for _ in 0..<2 { try reserve(forContent: UInt64(range.count)) }

@@ -58,7 +58,7 @@ struct ListingCalls {
     private func page(after marker: [UInt8], ofUploads: Bool = false) async throws -> Page {
         let encoding = call.query["encoding-type"] ?? ""
         guard encoding.isEmpty || encoding == "url" else {
-            throw S3Error.invalidArgument("encoding-type must be url")
+            throw S3Error(.invalidArgument, "encoding-type must be url")
         }
         var query = ListQuery()
         query.listsUploads = ofUploads
@@ -71,7 +71,8 @@ struct ListingCalls {
         // The limit only bounds the request. It is generous, since clients append to a name to skip past it.
         guard max(query.prefix.count, query.delimiter.count, marker.count) <= 2 * S3Call.nameLimit
         else {
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "a prefix, delimiter or marker can have \(2 * S3Call.nameLimit) bytes")
         }
         let (names, isTruncated) = try await bucket.list(query)
@@ -103,7 +104,7 @@ struct ListingCalls {
     private func objectsByToken() async throws -> S3Response {
         let token = call.query["continuation-token"]
         guard let marker = Base64.decodeURL((token ?? "")[...]) else {
-            throw S3Error.invalidArgument("the continuation token is not one of this gateway")
+            throw S3Error(.invalidArgument, "the continuation token is not one of this gateway")
         }
         let start = call.bytes("start-after")
         let page = try await page(after: marker.isEmpty ? start : marker)

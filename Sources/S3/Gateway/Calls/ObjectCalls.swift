@@ -13,7 +13,7 @@ struct ObjectCalls {
     /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:if:)`` has the steps.
     func put() async throws -> S3Response {
         guard call.query["partNumber"] == nil else {
-            throw S3Error.invalidArgument("a part needs its uploadId")
+            throw S3Error(.invalidArgument, "a part needs its uploadId")
         }
         guard call["content-range"] == nil else {
             throw S3Error.notImplemented("Content-Range in a put")
@@ -27,7 +27,7 @@ struct ObjectCalls {
     private func copy() async throws -> NameRecord {
         let directive = call["x-amz-metadata-directive"] ?? "COPY"
         guard ["COPY", "REPLACE"].contains(directive) else {
-            throw S3Error.invalidArgument("x-amz-metadata-directive must be COPY or REPLACE")
+            throw S3Error(.invalidArgument, "x-amz-metadata-directive must be COPY or REPLACE")
         }
         let replacement = directive == "REPLACE" ? try call.objectHeaders() : nil
         // The copy computes its own checksum, because that of a multipart source would not fit it.
@@ -45,7 +45,7 @@ struct ObjectCalls {
                 headers: headers(source.record), if: Conditions(call).require)
         }
         guard replacement != nil || call["x-amz-storage-class"] != nil else {
-            throw S3Error.invalidRequest("a copy onto itself must replace the object's metadata")
+            throw S3Error(.invalidRequest, "a copy onto itself must replace the object's metadata")
         }
         return try await object.setHeaders {
             $0.headers.filter(\.isChecksum) + headers($0)

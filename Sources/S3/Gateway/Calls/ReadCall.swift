@@ -109,7 +109,7 @@ struct ReadCall {
             return try call["range"].flatMap(RangeRequest.init)?.resolve(in: record.size)
         }
         guard call["range"] == nil else {
-            throw S3Error.invalidRequest("ask for a range or for a part, but not both")
+            throw S3Error(.invalidRequest, "ask for a range or for a part, but not both")
         }
         guard number <= max(1, record.etag.parts) else {
             throw S3Error(.invalidPartNumber, "the object has no part \(number)")
@@ -132,7 +132,7 @@ struct ReadCall {
         for name in S3Call.contentHeaders where !call.query.items.isEmpty {
             guard let value = call.query["response-\(name)"] else { continue }
             guard context.signer != nil else {
-                throw S3Error.invalidRequest("only a signed request can set response-\(name)")
+                throw S3Error(.invalidRequest, "only a signed request can set response-\(name)")
             }
             headers = headers.filter { $0.name != name } + [ObjectHeader(name, value)]
         }

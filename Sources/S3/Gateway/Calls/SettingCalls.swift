@@ -78,7 +78,7 @@ struct SettingCalls {
             case "public-read": try await isPublic()
             case "public-read-write", "authenticated-read", "aws-exec-read", "log-delivery-write":
                 false
-            default: throw S3Error.invalidArgument("x-amz-acl must be private or public-read")
+            default: throw S3Error(.invalidArgument, "x-amz-acl must be private or public-read")
             }
         guard !isTrue else { return }
         throw S3Error.notImplemented(

@@ -43,7 +43,7 @@ struct UploadCalls {
     func putPart() async throws -> S3Response {
         let upload = try upload()
         guard let number = try call.number("partNumber", in: MultipartUpload.partNumbers) else {
-            throw S3Error.invalidArgument("a part needs its partNumber")
+            throw S3Error(.invalidArgument, "a part needs its partNumber")
         }
         let algorithm = try await UploadChecksum(stored: upload.headers())?.algorithm
         if let source = try await context.copySource(allowsRange: true) {
@@ -91,7 +91,7 @@ struct UploadCalls {
         let listed = try await context.document("CompleteMultipartUpload").all("Part")
         let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
         guard !listed.isEmpty, numbers.count == listed.count else {
-            throw S3Error.malformedXML("the document must have parts, each with a PartNumber")
+            throw S3Error(.malformedXML, "the document must have parts, each with a PartNumber")
         }
         guard zip(numbers, numbers.dropFirst()).allSatisfy(<) else {
             throw S3Error(.invalidPartOrder, "the numbers of the parts must ascend")
@@ -123,8 +123,8 @@ struct UploadCalls {
     private func headers(_ stored: [ObjectHeader], _ parts: [NameRecord]) throws -> [ObjectHeader] {
         let size = parts.reduce(0) { $0 + $1.size }
         guard [nil, "\(size)"].contains(call["x-amz-mp-object-size"]) else {
-            throw S3Error.invalidRequest(
-                "x-amz-mp-object-size differs from the \(size) bytes of the parts")
+            throw S3Error(
+                .invalidRequest, "x-amz-mp-object-size differs from the \(size) bytes of the parts")
         }
         // A checksum that only the completion states is verified too, from those that the parts came with.
         guard

@@ -25,8 +25,6 @@ struct KeyFile {
 
     /// The keys by their access keys.
     private(set) var keys: [String: Key] = [:]
-    /// The access keys that the file has, but that are disabled or switched off.
-    private(set) var disabledKeys: Set<String> = []
     private(set) var anonymous = Identity.nobody
     private(set) var findings: [KeyFinding] = []
     private let environment: (String) -> String?
@@ -34,6 +32,9 @@ struct KeyFile {
     private var revoked: [(accessKey: String, secret: String?, place: String)] = []
     /// The disabled identities without credentials, which can only mean another one of the same name.
     private var revokedNames: Set<String> = []
+
+    /// The access keys that the file has, but that are disabled or switched off.
+    var disabledKeys: Set<String> { Set(revoked.map(\.accessKey)) }
 
     init(json: String, environment: @escaping (String) -> String?) throws(Invalid) {
         self.environment = environment
@@ -80,11 +81,14 @@ struct KeyFile {
         for name in revokedNames.sorted() {
             let twins = keys.filter { $0.value.identity.name == name }.keys
             guard !twins.isEmpty else { continue }
-            for accessKey in twins { keys[accessKey] = nil }
-            disabledKeys.formUnion(twins)
+            let place = "identity \(name.shown)"
+            for accessKey in twins {
+                keys[accessKey] = nil
+                revoked.append((accessKey, nil, place))
+            }
             note(
                 .switchedOff,
-                "identity \(name.shown) is switched off, because the file both enables and disables it"
+                "\(place) is switched off, because the file both enables and disables it"
             )
         }
     }
@@ -235,7 +239,6 @@ struct KeyFile {
             guard let accessKey = try? KeyTemplate(accessText)?.filled(from: environment) else {
                 return
             }
-            disabledKeys.insert(accessKey)
             revoked.append((accessKey, secret, place))
             return
         }

@@ -28,7 +28,7 @@ package final class KeyRing: Sendable, CustomReflectable {
     package let findings: [KeyFinding]
     /// A digest of the keys, their secrets and their rights, by which the leader sees that gateways differ.
     ///
-    /// The order and the layout of the file do not affect it. Whoever had it could test guesses of the
+    /// The order and the layout of the file do not affect it. Anyone with it could test guesses of the
     /// secrets, as with any signed request. So it is short, and the leader never shows it.
     package let digest: UInt32
 
@@ -72,7 +72,8 @@ package final class KeyRing: Sendable, CustomReflectable {
     private func entry(_ accessKey: String) throws -> KeyFile.Key {
         guard let entry = keys[accessKey] else {
             let state = disabledKeys.contains(accessKey) ? "disabled or switched off" : "not"
-            throw S3Error.invalidKey("the access key is \(state) in the gateway's key file")
+            throw S3Error(
+                .invalidAccessKeyId, "the access key is \(state) in the gateway's key file")
         }
         return entry
     }

@@ -19,7 +19,7 @@ enum JSONTree: Decodable, Equatable {
 
     init(from decoder: any Decoder) throws {
         guard decoder.codingPath.count < Self.depthLimit else {
-            throw S3Error.invalidArgument("the document is too deep")
+            throw S3Error(.invalidArgument, "the document is too deep")
         }
         let value = try decoder.singleValueContainer()
         if let text = (try? value.decode(String.self))

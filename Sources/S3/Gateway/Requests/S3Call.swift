@@ -76,7 +76,7 @@ final class S3Call {
     /// Takes the name and the headers from a form, since nothing else of its request is signed.
     func adopt(_ form: Fields) throws {
         guard let key = form["key"], !key.isEmpty else {
-            throw S3Error.invalidArgument("the form needs the field key before its file")
+            throw S3Error(.invalidArgument, "the form needs the field key before its file")
         }
         name = Array(key.utf8)
         try Self.check(name: name)
@@ -112,7 +112,7 @@ final class S3Call {
     /// Throws for any version but the only one that an object has.
     static func check(version: String?) throws {
         guard version == nil || version == "null" else {
-            throw S3Error.invalidArgument("objects have only the version \"null\"")
+            throw S3Error(.invalidArgument, "objects have only the version \"null\"")
         }
     }
 
@@ -129,7 +129,8 @@ final class S3Call {
     {
         guard let text = query[parameter], !text.isEmpty else { return nil }
         guard let number = Int(text), range.contains(number) else {
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "\(parameter) must be a number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
@@ -147,7 +148,8 @@ final class S3Call {
             case let (bucket, name) = try Self.split(Array(bytes.drop { $0 == UInt8(ascii: "/") })),
             !name.isEmpty
         else {
-            throw S3Error.invalidArgument("x-amz-copy-source must be a percent-encoded bucket/name")
+            throw S3Error(
+                .invalidArgument, "x-amz-copy-source must be a percent-encoded bucket/name")
         }
         return (bucket, name)
     }
@@ -182,7 +184,8 @@ final class S3Call {
         where !name.utf8.allSatisfy(\.isTokenByte)
             || value.utf8.contains(where: { $0 < 0x20 && !$0.isBlank })
         {
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "\(name.debugDescription) must be a header's name, with a value of one line")
         }
         return stored.map(ObjectHeader.init)

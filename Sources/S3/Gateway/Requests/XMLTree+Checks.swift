@@ -3,10 +3,12 @@ import S3Client
 extension XMLTree {
     /// Parses a request's document, which must have one of these roots.
     init(_ bytes: [UInt8], root: String...) throws {
-        self = try Result { try XMLTree(parsing: bytes) }.mapError { S3Error.malformedXML("\($0)") }
-            .get()
+        self = try Result { try XMLTree(parsing: bytes) }.mapError {
+            S3Error(.malformedXML, "\($0)")
+        }
+        .get()
         guard root.contains(name) else {
-            throw S3Error.malformedXML("the document must be a \(root[0])")
+            throw S3Error(.malformedXML, "the document must be a \(root[0])")
         }
     }
 
@@ -18,14 +20,14 @@ extension XMLTree {
             throw S3Error.notImplemented("\(child.name) in \(name)")
         }
         guard once.allSatisfy({ all($0).count <= 1 }), bytes.allSatisfy({ $0 <= 0x20 }) else {
-            throw S3Error.malformedXML("\(name) has text, or an element twice")
+            throw S3Error(.malformedXML, "\(name) has text, or an element twice")
         }
     }
 
     /// Returns the texts of the children with this name, which must have no elements.
     func texts(_ name: String) throws -> [String] {
         guard all(name).allSatisfy(\.children.isEmpty) else {
-            throw S3Error.malformedXML("\(name) must be text")
+            throw S3Error(.malformedXML, "\(name) must be text")
         }
         return all(name).map(\.text)
     }

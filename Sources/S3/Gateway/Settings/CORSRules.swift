@@ -21,17 +21,18 @@ struct CORSRules: Sendable {
             // The id is only stored, but must be text too.
             _ = try element.texts("ID")
             guard !origins.isEmpty, !methods.isEmpty, UInt32(maxAge ?? "0") != nil else {
-                throw S3Error.malformedXML(
+                throw S3Error(
+                    .malformedXML,
                     "a rule needs an AllowedOrigin and an AllowedMethod, and MaxAgeSeconds must be a number"
                 )
             }
             guard methods.allSatisfy(["GET", "HEAD", "PUT", "POST", "DELETE"].contains) else {
-                throw S3Error.invalidRequest(
-                    "an AllowedMethod must be GET, HEAD, PUT, POST or DELETE")
+                throw S3Error(
+                    .invalidRequest, "an AllowedMethod must be GET, HEAD, PUT, POST or DELETE")
             }
             guard (origins + headers).allSatisfy({ $0.utf8.count { $0 == UInt8(ascii: "*") } <= 1 })
             else {
-                throw S3Error.invalidRequest("an AllowedOrigin or AllowedHeader can have one *")
+                throw S3Error(.invalidRequest, "an AllowedOrigin or AllowedHeader can have one *")
             }
         }
     }
@@ -49,7 +50,7 @@ struct CORSRules: Sendable {
         try document.allow(repeated: ["CORSRule"])
         rules = try document.children.map(Rule.init)
         guard (1...Self.limit).contains(rules.count) else {
-            throw S3Error.malformedXML("the document must have 1 to \(Self.limit) rules")
+            throw S3Error(.malformedXML, "the document must have 1 to \(Self.limit) rules")
         }
         text = String(
             buffer: XMLWriter.document("CORSConfiguration") { xml in

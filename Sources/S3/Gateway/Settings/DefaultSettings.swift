@@ -30,7 +30,7 @@ enum DefaultSettings {
     static func response(to call: S3Call) throws -> S3Response {
         guard call.name.isEmpty else {
             guard call.query["tagging"] != nil else {
-                throw S3Error.invalidRequest("Bucket is missing Object Lock Configuration")
+                throw S3Error(.invalidRequest, "Bucket is missing Object Lock Configuration")
             }
             return .document("Tagging") { $0.group("TagSet") { _ in } }
         }

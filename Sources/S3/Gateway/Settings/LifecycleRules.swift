@@ -17,14 +17,15 @@ struct LifecycleRules {
             bytes, root: "LifecycleConfiguration", "BucketLifecycleConfiguration")
         try document.allow(repeated: ["Rule"])
         guard !document.children.isEmpty else {
-            throw S3Error.malformedXML("the document must have a Rule")
+            throw S3Error(.malformedXML, "the document must have a Rule")
         }
         let ids = try document.children.map { rule in
             try rule.texts("ID").first { !$0.isEmpty }
                 ?? String(UInt64.random(in: 0 ... .max), radix: 36)
         }
         guard Set(ids).count == ids.count, ids.allSatisfy({ $0.count <= Self.idLimit }) else {
-            throw S3Error.invalidArgument(
+            throw S3Error(
+                .invalidArgument,
                 "each rule needs an ID of its own, with at most \(Self.idLimit) characters")
         }
         for rule in document.children { try add(rule) }
@@ -48,11 +49,11 @@ struct LifecycleRules {
         try rule.allow(once: ["ID", "Status", "Prefix", "Filter"] + actions.keys)
         guard let status = try rule.texts("Status").first, ["Enabled", "Disabled"].contains(status)
         else {
-            throw S3Error.malformedXML("a rule's Status must be Enabled or Disabled")
+            throw S3Error(.malformedXML, "a rule's Status must be Enabled or Disabled")
         }
         guard rule.children.contains(where: { actions[$0.name] != nil }) else {
-            throw S3Error.invalidRequest(
-                "a rule needs an Expiration or an AbortIncompleteMultipartUpload")
+            throw S3Error(
+                .invalidRequest, "a rule needs an Expiration or an AbortIncompleteMultipartUpload")
         }
         let prefix = try Self.prefix(of: rule)
         for action in rule.children {
@@ -63,7 +64,7 @@ struct LifecycleRules {
             guard let days = UInt32(try action.texts(unit).first ?? ""),
                 (1...Self.dayLimit).contains(days)
             else {
-                throw S3Error.invalidArgument("\(unit) must be a positive number")
+                throw S3Error(.invalidArgument, "\(unit) must be a positive number")
             }
             guard status == "Enabled" else { continue }
             expiries.append(
@@ -84,8 +85,8 @@ struct LifecycleRules {
             prefixes += inner.isEmpty ? [""] : inner
         }
         guard prefixes.count == 1 else {
-            throw S3Error.malformedXML(
-                "a rule needs one Prefix, or an empty Filter for all objects")
+            throw S3Error(
+                .malformedXML, "a rule needs one Prefix, or an empty Filter for all objects")
         }
         try S3Call.check(name: Array(prefixes[0].utf8))
         return Array(prefixes[0].utf8)

@@ -23,7 +23,7 @@ final class SettingsCache: Sendable {
 
     private let state = Mutex(State())
 
-    /// Returns a bucket's settings; an absent bucket has none, so that strangers cannot probe for names.
+    /// Returns a bucket's settings; an absent bucket has none, so that callers cannot probe for names.
     func entry(of bucket: BucketHandle, now: Duration) async throws -> Entry {
         let name = bucket.name
         let (known, changes) = try state.withLock { state -> (Entry?, Int) in
