@@ -91,7 +91,7 @@ struct JoinGuard {
                 reasons: servers.map { "\($0.url) \($0.state)" }.limited,
                 remedy:
                     "If a server is yours, \(core.policy.remedy(on: "master")). Otherwise treat the objects "
-                    + "on it as disclosed, and see \"Remove a stranger's server\" in the manual, "
+                    + "on it as disclosed, and see \"Remove an unauthorized server\" in the manual, "
                     + "where your next step is: \(command)"
             )
         ]

@@ -4,7 +4,7 @@ package struct ImageCaller: Sendable {
     let group: Int
     /// A hash of the caller, who takes turns with the others of its group.
     let client: Int
-    /// Whether the caller may be a stranger, and so must leave a worker to the others.
+    /// Whether the caller needs no key of its own, and so must leave a worker to the others.
     let isPublic: Bool
     /// Returns whether nobody waits for the result any more.
     package let hasLeft: @Sendable () -> Bool

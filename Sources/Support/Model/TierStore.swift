@@ -78,7 +78,7 @@ package struct ListedObject: Sendable, Equatable {
     }
 }
 
-/// The totals of an ``TierStore`` since its process started.
+/// The totals of a ``TierStore`` since its process started.
 package struct TierTraffic: Sendable {
     package var requests: UInt64 = 0
     package var failures: UInt64 = 0
@@ -88,7 +88,7 @@ package struct TierTraffic: Sendable {
     package init() {}
 }
 
-/// Why a call of an ``TierStore`` has failed; the text never contains a credential.
+/// Why a call of a ``TierStore`` has failed; the text never contains a credential.
 package struct TierError: Error, Sendable, Equatable, CustomStringConvertible {
     package enum Kind: Sendable {
         /// The store says that the object does not exist, or is shorter.
