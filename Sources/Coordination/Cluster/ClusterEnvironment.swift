@@ -170,6 +170,30 @@ extension ClusterEnvironment {
         return StepError(.refused, text)
     }
 
+    /// Runs `work`, which waits for a server, and ends it as soon as that server counts as silent.
+    func unlessSilent<R: Sendable>(
+        _ server: ConnectedServer, _ work: @escaping @Sendable () async throws(StepError) -> R
+    ) async throws(StepError) -> R {
+        try await withTaskGroup(of: Result<R, StepError>?.self) { group in
+            group.addTask {
+                do throws(StepError) { return .success(try await work()) } catch {
+                    return .failure(error)
+                }
+            }
+            group.addTask {
+                let isSilent = try? await wait(within: JobRun.longTimeout) { _, map, _ in
+                    map.server(server.key)?.isSilent == true ? true : nil
+                }
+                return isSilent.map { _ in
+                    .failure(StepError(.unreachable, "\(server.url) is not responding"))
+                }
+            }
+            defer { group.cancelAll() }
+            for await case let result? in group { return result }
+            preconditionFailure("the work has a result")
+        }.get()
+    }
+
     /// Waits until `body` returns a value; returns `nil` after `limit`.
     func wait<R: Sendable>(
         within limit: Duration, for body: (inout Scheduler, any ClusterMap, Conditions) -> R?

@@ -105,7 +105,7 @@ public struct MasterConfiguration: Sendable {
     /// If so, a new cluster that finds existing volumes does not wait for more volume servers to
     /// connect.
     public var hasVolumeServer = false
-    /// Whether an S3 gateway runs in this process, so that no stranger joins before its first report.
+    /// Whether an S3 gateway runs in this process, so that no unadmitted server joins before its first report.
     package var hasGateway = false
     /// The minimum and maximum number of volume ids that the leader skips as a safety margin.
     ///

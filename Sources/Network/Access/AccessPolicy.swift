@@ -65,7 +65,7 @@ public struct AccessPolicy: Sendable {
     /// By default that is so only in a new cluster with a white list or keys. A cluster that predates
     /// these permissions may depend on callers that are not on the white list.
     ///
-    /// A new cluster that serves S3 also enforces `assign`, by which a stranger could use up all volume
+    /// A new cluster that serves S3 also enforces `assign`, by which any host could use up all volume
     /// slots or hold the admin lock. The other permissions stay open for its known servers.
     public func isEnforced(
         _ permission: Permission, inNewCluster: Bool, servesS3: @autoclosure () -> Bool = false

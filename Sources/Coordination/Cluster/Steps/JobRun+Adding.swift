@@ -19,8 +19,11 @@ extension JobRun {
             id: id, collection: row.collection, replication: row.replication, ttl: row.ttl,
             diskType: row.diskType)
         let results = await keys.inParallel { key throws(StepError) in
-            try await call(
-                .create(info, preallocate: preallocate, timeout: timeout), on: try server(key))
+            let server = try server(key)
+            return try await environment.unlessSilent(server) { () throws(StepError) in
+                try await call(
+                    .create(info, preallocate: preallocate, timeout: timeout), on: server)
+            }
         }
         for (key, result) in zip(keys, results) {
             guard case .failure(let error) = result else { continue }

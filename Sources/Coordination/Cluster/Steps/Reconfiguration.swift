@@ -320,7 +320,10 @@ struct Reconfiguration: Sendable {
             return error.kind == .unreachable && !isEnough
         }
         let again = await slow.inParallel { index throws(StepError) in
-            try await fence(all[index], JobRun.shortTimeout)
+            // Changes wait for this job, although a new file could go to another volume.
+            try await job.environment.unlessSilent(all[index].server) { () throws(StepError) in
+                try await fence(all[index], JobRun.shortTimeout)
+            }
         }
         for (index, result) in zip(slow, again) { results[index] = result }
         // A replica that is to be added or merged is indispensable.
