@@ -319,7 +319,8 @@ let package = Package(
             "GatewayTests",
             [
                 "BucketMessages", "BucketStorage", "Buckets", "Bytes", "Digests", "Gateway",
-                "HTTPServer", "Locks", "Log", "Model", "Platform", "Sockets", "TestSupport",
+                "HTTPServer", "Locks", "Log", "Model", "Needles", "Platform", "ReplicaControl",
+                "Replication", "Sockets", "TestSupport",
             ]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),

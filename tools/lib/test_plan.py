@@ -190,7 +190,7 @@ def full() -> list[Step]:
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only takeover,snapshot",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
-            "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,thumbnails,logs",
+            "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,listings,thumbnails,logs",
             "access": "Tests/System/security/access.py s3_port_alone strangers",
             "many-disks": "Tests/System/storage/many_disks.py --only cold_reads,known_damage,relayed_upload,fixed_volumes",
         }, Lane.SIDE),

@@ -27,12 +27,31 @@ struct NameTable: Sendable {
     private static let segment = 480
 
     private let environment: Environment
+    /// The file as it was found when the table was opened.
+    private let opened: FileStamp?
 
-    init(path: String) throws(LMDBError) {
+    /// Opens or creates a table; the pages of a file that `isKnown` need no check.
+    init(path: String, isKnown: Bool = false) throws(LMDBError) {
         var options = Environment.Options()
         options.mapSize = 1 << 26
-        options.verifiesPages = true
+        options.verifiesPages = !isKnown
+        options.createIfMissing = !isKnown
         environment = try Environment(path: path, options: options)
+        opened = FileStamp(of: environment.path)
+    }
+
+    /// Opens a table that this process has closed, or returns `nil` if its file has changed since.
+    static func reopen(path: String, stamp: FileStamp?) throws(LMDBError) -> NameTable? {
+        guard let stamp, FileStamp(of: path) == stamp else { return nil }
+        let table = try NameTable(path: path, isKnown: true)
+        if table.opened == stamp { return table }
+        table.close()
+        return nil
+    }
+
+    /// The present state of the file, or `nil` if it has been deleted or replaced; blocks.
+    var stamp: FileStamp? {
+        FileStamp(of: environment.path).flatMap { $0.isSameFile(as: opened) ? $0 : nil }
     }
 
     func close() { environment.close() }

@@ -3,14 +3,18 @@ import LMDB
 import Locks
 import Model
 package import Needles
+import Platform
 import ReplicaControl
 import Replication
 
 /// Keeps an index by name beside each of a server's names volumes, which only listings use.
 ///
-/// An index stores no position. It is compared with its volume whenever it is opened, so that no
-/// crash, restore or earlier release can leave it wrong. While the volume's disk is full, the index
+/// An index stores no position. It is compared with its volume when a process first opens it, so that
+/// no crash, restore or earlier release can leave it wrong. While the volume's disk is full, the index
 /// is in a temporary directory, because clients list a bucket in order to empty it.
+///
+/// Only the indexes that ``IndexUse`` chooses stay open. The position of a closed one remains in
+/// memory, and is valid as long as nothing else changes the file.
 package final class OrderedIndexes: Sendable {
     package typealias Spawn = @Sendable (@escaping @Sendable () async -> Void) -> Void
 
@@ -20,6 +24,8 @@ package final class OrderedIndexes: Sendable {
         var table: NameTable?
         /// The end of the changes that the table is known to have.
         var position: DataPosition?
+        /// The table's file as the last update has left it, if that has succeeded.
+        var stamp: FileStamp?
         var isUpdating = false
         /// Why the last update has failed, and the time before which no long one is tried again.
         var failure: (error: BucketError, until: Duration)?
@@ -37,6 +43,19 @@ package final class OrderedIndexes: Sendable {
             guard let position, position.file == head.file else { return head.offset }
             return head.offset - min(head.offset, position.offset)
         }
+
+        /// Returns the table if it is open, and has the changes before `head`.
+        func table(covering head: DataPosition) -> NameTable? {
+            position?.covers(head) == true ? table : nil
+        }
+    }
+
+    private struct State {
+        var entries: [VolumeID: Entry] = [:]
+        var use = IndexUse()
+        /// Whether a timer will look for idle indexes.
+        var hasTimer = false
+        var isClosed = false
     }
 
     /// The bytes of records that are left for a listing to index, so that idle buckets cost nothing.
@@ -45,13 +64,15 @@ package final class OrderedIndexes: Sendable {
     private static let longBacklog: UInt64 = 16 << 20
     private static let waitLimit = Duration.seconds(2)
     private static let retryDelay = Duration.seconds(10)
+    /// The shortest time between two searches for idle indexes.
+    private static let closingPause = Duration.seconds(1)
     private static let refugeTime = Duration.seconds(3600)
     /// The free space that a temporary directory needs, beside three times the size of the names volume.
     private static let refugeBytes: UInt64 = 16 << 20
 
     private let environment: any ReplicaEnvironment
     private let spawn: Spawn
-    private let state = Mutex((entries: [VolumeID: Entry](), isClosed: false))
+    private let state = Mutex(State())
 
     init(_ environment: any ReplicaEnvironment, spawn: @escaping Spawn) {
         self.environment = environment
@@ -62,23 +83,27 @@ package final class OrderedIndexes: Sendable {
     func list(_ query: ListQuery, in volume: Volume) async throws -> HostReply {
         let head = volume.position
         let deadline = environment.now + Self.waitLimit
+        let read = { @Sendable in Result { try self.read(query, in: volume, covering: head) } }
         while true {
             let entry = entry(of: volume)
-            if let table = entry.table, entry.position?.covers(head) == true {
-                return try await environment.run(in: volume) {
-                    try self.discardingDamage(of: volume) { try table.list(query) }
-                }
-            }
-            // A long update runs in the background, while the gateway asks another member.
-            if entry.backlog >= Self.longBacklog {
+            if entry.table(covering: head) != nil {
+                if let reply = try await environment.run(in: volume, read).get() { return reply }
+            } else if entry.backlog >= Self.longBacklog {
                 if let failure = entry.failure, environment.now < failure.until {
                     throw failure.error
                 }
-                spawn { _ = try? await self.update(volume) }
+                // A long update runs in the background, while the gateway asks another member.
+                spawn { try? await self.update(volume) {} }
+                break
+            } else if environment.now >= deadline {
                 break
             }
-            guard environment.now < deadline else { break }
-            if try await update(volume) { continue }
+            // The page is read on the thread of the update, or a burst of listings would close each
+            // other's indexes while they wait for a thread again.
+            if let result = try await update(volume, then: read) {
+                if let reply = try result.get() { return reply }
+                continue
+            }
             // Another listing is updating the index.
             await withCheckedContinuation { waiter in
                 environment.after(.milliseconds(2)) { waiter.resume() }
@@ -91,18 +116,18 @@ package final class OrderedIndexes: Sendable {
     package func maintain(_ volumes: [Volume]) async {
         let entries = state.withLock { Array($0.entries.values) }
         for entry in entries.filter(isObsolete).sorted(by: { $0.volume.id < $1.volume.id }) {
-            _ = try? await update(entry.volume)
+            try? await update(entry.volume) {}
         }
         for volume in volumes {
             let entry = entry(of: volume)
             guard entry.backlog >= Self.idleBacklog, entry.failure == nil else { continue }
-            _ = try? await update(volume)
+            try? await update(volume) {}
         }
     }
 
     /// Stops all updates, and closes the indexes; blocks.
     package func close() {
-        let entries = state.withLock { exchange(&$0, with: ([:], true)).entries }
+        let entries = state.withLock { exchange(&$0, with: State(isClosed: true)).entries }
         for entry in entries.values { entry.table?.close() }
     }
 
@@ -117,37 +142,59 @@ package final class OrderedIndexes: Sendable {
             ?? Entry(volume: volume)
     }
 
-    /// Updates or retires an index, and returns `false` if another update of it is running.
-    ///
-    /// If the disk is full, the update starts again in a temporary directory, the *refuge*.
-    private func update(_ volume: Volume) async throws -> Bool {
+    /// Reads a page, or returns `nil` if the index is closed or lacks a change before `head`; blocks.
+    private func read(_ query: ListQuery, in volume: Volume, covering head: DataPosition) throws
+        -> HostReply?
+    {
+        let table = state.withLock { state -> NameTable? in
+            guard let entry = state.entries[volume.id], entry.volume === volume,
+                let table = entry.table(covering: head)
+            else { return nil }
+            state.use.beginReading(volume.id)
+            return table
+        }
+        guard let table else { return nil }
+        defer { noteUse(of: volume.id) { $0.use.endReading(volume.id) } }
+        return try discardingDamage(of: volume) { try table.list(query) }
+    }
+
+    // MARK: Updates
+
+    /// Updates or retires an index and then runs `next`, or returns `nil` if the index is busy.
+    private func update<R: Sendable>(_ volume: Volume, then next: @escaping @Sendable () -> R)
+        async throws -> R?
+    {
         let id = volume.id
         let entry = state.withLock { state -> Entry? in
             guard !state.isClosed, state.entries[id]?.isUpdating != true else { return nil }
             state.entries[id, default: Entry(volume: volume)].isUpdating = true
             return state.entries[id]
         }
-        guard let entry else { return false }
+        guard let entry else { return nil }
         do {
-            try await environment.run(in: volume) { [self] in
-                guard !isObsolete(entry) else { return retire(entry) }
-                do {
-                    try discardingDamage(of: entry.volume) { try update(entry) }
-                } catch let error as LMDBError {
-                    guard case .diskFull = error, let moved = moveToRefuge(entry.volume) else {
-                        throw error
-                    }
-                    try discardingDamage(of: entry.volume) { try update(moved) }
-                }
+            return try await environment.run(in: volume) { [self] in
+                if isObsolete(entry) { retire(entry) } else { try updateWithRoom(entry) }
+                return next()
             }
-            return true
         } catch {
             let failure = (BucketError(error), environment.now + Self.retryDelay)
-            state.withLock {
+            noteUse(of: id) {
                 $0.entries[id]?.failure = failure
                 $0.entries[id]?.isUpdating = false
             }
             throw error
+        }
+    }
+
+    /// Updates an index; on a full disk, it starts again in a temporary directory, the *refuge*.
+    private func updateWithRoom(_ entry: Entry) throws {
+        do {
+            try discardingDamage(of: entry.volume) { try update(entry) }
+        } catch let error as LMDBError {
+            guard case .diskFull = error, let moved = moveToRefuge(entry.volume) else {
+                throw error
+            }
+            try discardingDamage(of: entry.volume) { try update(moved) }
         }
     }
 
@@ -164,8 +211,15 @@ package final class OrderedIndexes: Sendable {
     /// Opens the table if necessary, and brings it up to date; blocks.
     private func update(_ entry: Entry) throws {
         let volume = entry.volume
-        let table = try entry.table ?? NameTable(path: entry.paths.index)
-        if entry.table == nil { state.withLock { $0.entries[volume.id]?.table = table } }
+        guard let table = try entry.table ?? open(entry) else {
+            // The caller decides again whether it can wait, now that a comparison is needed.
+            state.withLock { $0.entries[volume.id] = Entry(volume: volume, refuge: entry.refuge) }
+            return
+        }
+        state.withLock {
+            if entry.table == nil { $0.entries[volume.id]?.table = table }
+            $0.entries[volume.id]?.stamp = nil
+        }
         let position = try IndexUpdate(
             volume: volume, table: table, scratchPath: entry.paths.scratch
         ) { [self] in
@@ -173,14 +227,22 @@ package final class OrderedIndexes: Sendable {
                 return
             }
             throw NeedleError.closed(volume.id)
-        }.run(from: entry.table == nil ? nil : entry.position)
-        state.withLock { state in
+        }.run(from: entry.position)
+        let stamp = table.stamp
+        noteUse(of: volume.id) { state in
             // A listing may have found the table damaged meanwhile.
             let kept = state.entries[volume.id]?.table
             state.entries[volume.id] = Entry(
-                volume: volume, table: kept, position: kept == nil ? nil : position,
+                volume: volume, table: kept, position: kept == nil ? nil : position, stamp: stamp,
                 refuge: entry.refuge)
         }
+    }
+
+    /// Opens a table, or returns `nil` if the entry's position is no longer that of the file; blocks.
+    private func open(_ entry: Entry) throws -> NameTable? {
+        for id in state.withLock({ $0.use.takeSurplus() }) { closeIfUnused(id) }
+        guard entry.position != nil else { return try NameTable(path: entry.paths.index) }
+        return try NameTable.reopen(path: entry.paths.index, stamp: entry.stamp)
     }
 
     /// Closes an obsolete index, and deletes it unless the reopened volume can use it.
@@ -206,6 +268,64 @@ package final class OrderedIndexes: Sendable {
             table?.close()
             throw error
         }
+    }
+
+    // MARK: Closing
+
+    /// Ends a use of an index with `change`, after which its idle time begins.
+    private func noteUse(of id: VolumeID, _ change: (inout State) -> Void) {
+        let now = environment.now
+        let needsTimer = state.withLock { state in
+            change(&state)
+            guard !state.isClosed, state.entries[id]?.table != nil else { return false }
+            state.use.note(id, at: now)
+            return !exchange(&state.hasTimer, with: true)
+        }
+        if needsTimer { closeIdle(after: IndexUse.idleTime) }
+    }
+
+    private func closeIdle(after delay: Duration) {
+        environment.after(max(delay, Self.closingPause)) { [weak self] in self?.closeIdle() }
+    }
+
+    /// Has the idle indexes closed, each on a thread of its own disk.
+    private func closeIdle() {
+        let now = environment.now
+        let (idle, next) = state.withLock { state in
+            let idle = state.use.takeIdle(at: now)
+            state.hasTimer = state.use.nextIdle != nil
+            return (idle, state.use.nextIdle)
+        }
+        if let next { closeIdle(after: next - now) }
+        for id in idle {
+            spawn { [self] in
+                do {
+                    try await environment.run(for: id, isLong: false) { [self] in
+                        closeIfUnused(id)
+                        // The allocator would keep LMDB's buffers for an index that may never come.
+                        if state.withLock({ $0.use.countClosing() }) { MemoryUse.trimHeap() }
+                    }
+                } catch {
+                    // The next timer tries again.
+                    noteUse(of: id) { _ in }
+                }
+            }
+        }
+    }
+
+    /// Closes an index that is due, and keeps its position; waits for no transaction and no sync.
+    private func closeIfUnused(_ id: VolumeID) {
+        let table = state.withLock { state -> NameTable? in
+            guard state.use.mayClose(id), state.entries[id]?.isUpdating == false,
+                let table = state.entries[id]?.table.take()
+            else { return nil }
+            // A process can open a file only once, so no update may begin before it is closed.
+            state.entries[id]?.isUpdating = true
+            return table
+        }
+        guard let table else { return }
+        table.close()
+        state.withLock { $0.entries[id]?.isUpdating = false }
     }
 }
 

@@ -4,6 +4,7 @@
     key_file    variables, expiration and restrictions in a running gateway, and what its log, status and `weed config` say
     uploads     2,000 uploads that send a byte a second hold little memory, and stop nobody
     downloads   stalled anonymous downloads stay within their share of a small budget
+    listings    listing many buckets takes little of a server's memory, and all of it returns
     thumbnails  strangers neither enlarge an image nor keep the workers, and their work ends when they leave
     logs        refusals with 501, and the objects of a batch delete and a form
     pages       Chromium runs stored scripts against both servers, on loopback and by a host name
@@ -29,7 +30,7 @@ from cells import check
 from harness import LOOPBACK
 from local_cluster import run_scenarios
 from noise_png import noise_png
-from processes import peak_memory
+from processes import anonymous_memory, peak_memory
 from s3_client import S3, GatewayCluster
 from s3_protocol import MIB, gives, signed_form, signed_url
 
@@ -118,6 +119,18 @@ def downloads(lab, random):
     lab.wait("the memory to return", lambda: lab.gauge("weed_s3_transfer_bytes") == 0)
 
 
+def listings(lab, _):
+    s3, buckets = lab.begin(), [f"tenant-{number}" for number in range(80)]
+    for bucket in buckets:
+        s3.put(bucket)
+    server = lab.servers[0].pid
+    before = anonymous_memory(server)
+    for bucket in buckets:
+        check(s3.names(bucket) == [], f"{bucket} is not empty")
+        check((added := anonymous_memory(server) - before) < 80e6, f"listings up to {bucket} have added {added} bytes")
+    lab.wait("the memory to return", lambda: anonymous_memory(server) - before < 15e6)
+
+
 def thumbnails(lab, random):
     def size(client, **query):
         return struct.unpack(">II", client.get("pics/a", query=query)[16:24])
@@ -186,4 +199,4 @@ def pages(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-safety", __doc__, [key_file, uploads, downloads, thumbnails, logs, pages], Lab)
+    run_scenarios("s3-safety", __doc__, [key_file, uploads, downloads, listings, thumbnails, logs, pages], Lab)
