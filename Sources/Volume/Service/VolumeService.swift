@@ -59,6 +59,8 @@ public final class VolumeService: Sendable {
     package let serverHeader: String
     package let reads: ReadContext
     let state = Mutex(RunState())
+    /// When the cluster last answered ``learnOffsetWidth()``.
+    let offsetWidthAskedAt = Mutex<ContinuousClock.Instant?>(nil)
 
     /// The mutable state of the service, protected by the `state` mutex.
     struct RunState {

@@ -1,7 +1,10 @@
+import Locks
 import Model
 import Needles
+import RPC
 import Testing
 import ReplicaControl
+import WireMessages
 
 @testable import Volume
 
@@ -14,6 +17,36 @@ struct OffsetWidthQuestionTests {
         func firstVersion<Found: Sendable>(
             _ body: @Sendable (String) -> Found?
         ) async -> Found? { versions.lazy.compactMap(body).first }
+    }
+
+    /// A master of a cluster without SeaweedFS, which counts how often it is asked.
+    private final class CountingCluster: FakeMaster {
+        let questions = Mutex(0)
+
+        func firstVersion<Found: Sendable>(
+            _ body: @Sendable (String) -> Found?
+        ) async -> Found? {
+            questions.withLock { $0 += 1 }
+            return nil
+        }
+    }
+
+    @Test("It is not asked for again with the status of every volume")
+    func notRepeated() async throws {
+        let master = CountingCluster()
+        try await VolumeRPCTests.run(master: master) { remote in
+            for _ in 0..<50 {
+                _ = try await remote.call {
+                    try await $0.unary(
+                        VolumeServerPb_VolumeServer.readVolumeFileStatus, .with { $0.volumeID = 3 })
+                }
+            }
+            // A slow machine may need long enough for the question to be due again.
+            let asked = master.questions.withLock { $0 }
+            #expect((1..<10).contains(asked))
+            await remote.fixture.service.learnOffsetWidth()
+            #expect(master.questions.withLock { $0 } == asked + 1)
+        }
     }
 
     @Test(

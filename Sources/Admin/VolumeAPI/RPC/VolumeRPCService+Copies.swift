@@ -80,7 +80,7 @@ extension VolumeRPCService {
             // If the caller accepts a missing index, send none. A caller that runs weed then
             // repeats the request without a stop offset, which works even while the volume changes.
             guard !request.ignoreSourceFileNotFound else { return }
-            await service.learnOffsetWidth()
+            await service.learnOffsetWidth(forSeaweedFS: context.isSeaweedFS)
             var width = volume.offsetWidth
             // A server names the revision that it copies, whereas a shell's check accepts any.
             if context.isSeaweedFS, revision == VolumeRPCService.anyRevision {

@@ -288,7 +288,7 @@ extension VolumeRPCService {
             request.volumeID, service.store,
             otherwise: RPCError(
                 code: .notFound, message: "not found volume id \(request.volumeID)"))
-        await service.learnOffsetWidth()
+        await service.learnOffsetWidth(forSeaweedFS: context.isSeaweedFS)
         // Read the index size before the data size. A write in between then makes the index size
         // outdated, which `copyFile` detects.
         let (index, fileID) = try await run(on: disk(volume.id)) { _ in
