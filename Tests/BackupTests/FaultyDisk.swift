@@ -32,11 +32,25 @@ final class PageCache: Sendable {
     }
 }
 
+/// The changes that a disk was asked for.
+final class DiskCalls: Sendable {
+    private let calls = Mutex<[(name: String, path: String)]>([])
+
+    var all: [(name: String, path: String)] { calls.withLock { $0 } }
+
+    func reset() { calls.withLock { $0 = [] } }
+
+    fileprivate func add(_ name: String, _ path: String) {
+        calls.withLock { $0.append((name, path)) }
+    }
+}
+
 /// A real directory on which every change is a step, and which can be full.
 struct FaultyDisk: BackupDisk {
     let root: String
     var steps = Steps()
     var cache = PageCache()
+    let calls = DiskCalls()
     /// Bytes that all files may have together.
     var capacity = UInt64.max
     /// A folder that cannot be changed.
@@ -63,6 +77,7 @@ struct FaultyDisk: BackupDisk {
     }
 
     fileprivate func step(_ call: String, _ path: String) throws(DiskError) {
+        calls.add(call, path)
         guard steps.take() else { throw DiskError(call: call, path: path, code: EIO) }
         if let forbidden, path.hasPrefix(forbidden) {
             throw DiskError(call: call, path: path, code: EACCES)

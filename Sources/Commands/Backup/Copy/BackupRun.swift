@@ -169,7 +169,7 @@ package struct BackupRun {
         defer { meter.finish() }
         var saver = VolumeSaver(
             source: source, directory: directory, options: options, generation: generation.number,
-            commands: commands, meter: meter)
+            commands: commands, meter: meter, links: try ServedLinks(in: directory))
         var done = UInt64(0)
         var failed = unknown
         var deleted = [VolumeID]()

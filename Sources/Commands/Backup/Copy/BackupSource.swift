@@ -75,7 +75,7 @@ package struct SourceVolumes: Sendable {
 }
 
 /// A volume's settings and its members (in-sync replicas), according to the leader.
-package struct VolumeMembers: Sendable {
+package struct VolumeMembers: Sendable, Equatable {
     var info: VolumeInfo
     /// The servers whose replicas have every acknowledged change.
     var nodes: [PeerAddress]

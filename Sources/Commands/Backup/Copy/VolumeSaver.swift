@@ -4,6 +4,8 @@ import Needles
 import Platform
 import Synchronization
 import ReplicaControl
+import VolumeCopy
+import WireMessages
 
 /// Saves volumes into one numbered backup (a ``Generation``).
 ///
@@ -41,6 +43,12 @@ struct VolumeSaver {
         let description: String
     }
 
+    /// Everything that the leader and the replicas say of a volume.
+    struct Observation: Equatable {
+        let members: VolumeMembers
+        let replicas: [PeerAddress: VolumeTransfer.FileStatus]
+    }
+
     /// The maximum number of attempts per volume; a concurrent vacuum or move fails an attempt.
     private static let attempts = 5
     /// The number of consecutive failures after which a server is skipped, to avoid more timeouts.
@@ -52,6 +60,9 @@ struct VolumeSaver {
     let generation: Int
     let commands: SuggestedCommands
     let meter: any ProgressMeter
+    var links: ServedLinks
+    /// What the cluster said of each bucket's volume just before this run has saved it whole.
+    var saved: [VolumeID: Observation] = [:]
     var failures: [PeerAddress: Int] = [:]
     /// Whether a volume keeps what this generation has saved of it, if it has been deleted since.
     var keepsDeleted = true
@@ -59,6 +70,7 @@ struct VolumeSaver {
     /// Backs up one volume, and throws if nothing was committed.
     mutating func save(_ id: VolumeID) async throws -> Outcome {
         let history = directory.history(of: id)
+        var earlier = saved.removeValue(forKey: id)
         var tried: [PeerAddress] = []
         var failure: any Error = Unreachable(
             description: "no member is connected; see `weed cluster status`")
@@ -79,7 +91,18 @@ struct VolumeSaver {
                 let replicas = try await ask(
                     nodes.filter { !tried.contains($0) } + nodes.filter(tried.contains), of: members
                 )
-                return try await copy(members, from: replicas, history) { tried.append($0.node) }
+                let seen = Observation(
+                    members: members,
+                    replicas: Dictionary(replicas.map { ($0.node, $0.status) }) { one, _ in one })
+                // The rounds save every bucket again, and most buckets have not changed meanwhile.
+                let outcome =
+                    earlier.take() == seen
+                    ? Outcome.whole(kind: "unchanged", copied: 0)
+                    : try await copy(members, from: replicas, history) { tried.append($0.node) }
+                if case .whole = outcome, CollectionKind(members.info.collection) != .files {
+                    saved[id] = seen
+                }
+                return outcome
             } catch  where LocalFault(error) == nil {
                 failure = error is Unreachable ? error : ClientFailure(thrown: error)
             }
@@ -137,7 +160,7 @@ struct VolumeSaver {
         return replicas
     }
 
-    private func copy(
+    private mutating func copy(
         _ members: VolumeMembers, from replicas: [SourceReplica], _ history: VolumeHistory,
         onSource: (SourceReplica) -> Void
     ) async throws -> Outcome {
@@ -163,8 +186,7 @@ struct VolumeSaver {
             return .partial(
                 "\(loss); the earlier copy of the interrupted run is kept instead, so run it again")
         }
-        try history.commit(
-            content, of: members.info, generation: generation, servedAs: served.replication)
+        try commit(content, of: members.info, history)
         let difference =
             "its replicas differ, and only the one on \(content.source.node) was copied; "
             + "\(commands.weed("volume merge \(served.id)")) shows the differences"
@@ -172,6 +194,18 @@ struct VolumeSaver {
             return .partial(problem)
         }
         return .whole(kind: kind, copied: UInt64(copied.load(ordering: .relaxed)))
+    }
+
+    /// Saves a volume's generation, and has the top of the backup directory follow it.
+    private mutating func commit(
+        _ content: VolumeBackup.Content?, of info: VolumeInfo, _ history: VolumeHistory
+    ) throws {
+        try history.commit(content, of: info, generation: generation)
+        let name = VolumeName(collection: info.collection, id: info.id)
+        guard let content else { return try links.remove(name) }
+        try links.link(
+            history.path(of: content.file), as: name,
+            replication: options.replication ?? info.replication)
     }
 
     /// Returns the failure for a volume that the leader no longer knows, with both ways out.
@@ -191,7 +225,9 @@ struct VolumeSaver {
     ///
     /// Throws unless the volume is known to be deleted or expired, or was forgotten without files,
     /// as it may just be unreachable.
-    private func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) async throws -> Outcome {
+    private mutating func noteAbsence(_ history: VolumeHistory, isDeleted: Bool) async throws
+        -> Outcome
+    {
         guard let last = try history.newestIntact() else {
             guard isDeleted else { throw ClientFailure("it is on no connected server") }
             try history.discardIncoming()
@@ -207,7 +243,7 @@ struct VolumeSaver {
         if keepsDeleted, last.generation == generation, let content = last.content {
             return content.loss.map(Outcome.partial) ?? .savedBeforeDeletion
         }
-        try history.commit(nil, of: last.info, generation: generation)
+        try commit(nil, of: last.info, history)
         return .deleted
     }
 }

@@ -13,6 +13,18 @@ package protocol BackupDisk: Disk {
     func lock(_ path: String, isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable
 }
 
+extension BackupDisk {
+    /// Returns whether two paths are hard links to one file.
+    func isSameFile(_ path: String, _ other: String) -> Bool {
+        let files = [path, other].compactMap { path -> [UInt64]? in
+            var status = stat()
+            guard unsafe lstat(PathText.path(path), &status) == 0 else { return nil }
+            return [UInt64(status.st_dev), UInt64(status.st_ino)]
+        }
+        return files.count == 2 && files[0] == files[1]
+    }
+}
+
 extension PosixDisk: BackupDisk {
     package func lock(_ path: String, isShared: Bool) throws(DirectoryLock.Failure) -> any Sendable
     {

@@ -192,7 +192,11 @@ enum RecordFile {
 
     /// The numbers of the files `<number>.json` in a folder, ascending; none if there is no folder.
     static func numbers(in folder: String, on disk: any Disk) throws -> [Int] {
-        try disk.listIfPresent(folder).compactMap { name in
+        numbers(among: try disk.listIfPresent(folder))
+    }
+
+    static func numbers(among files: [String]) -> [Int] {
+        files.compactMap { name in
             name.hasSuffix(".json") ? Int(name.dropLast(5)) : nil
         }.sorted()
     }

@@ -57,13 +57,7 @@ struct VolumeHistory: Sendable {
     }
 
     /// Saves `content` as a generation of the volume; `nil` means that the volume was deleted.
-    ///
-    /// The data file is also linked into the backup directory, so that a volume server can serve it
-    /// from there. `replication` overrides the replication setting that this server will see.
-    func commit(
-        _ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int,
-        servedAs replication: ReplicaPlacement? = nil
-    ) throws {
+    func commit(_ content: VolumeBackup.Content?, of info: VolumeInfo, generation: Int) throws {
         let earlier = try generations().filter { $0 < generation }
         let last = try newest()
         let backup = VolumeBackup(
@@ -78,16 +72,11 @@ struct VolumeHistory: Sendable {
         if let last, last.name != backup.name {
             try DetachedCopy.unlink(last.name, from: root, on: disk)
         }
-        // Sync the data file's directory entry first, so that a power failure cannot leave a
+        // Sync a new data file's directory entry first, so that a power failure cannot leave a
         // metadata file without its data file.
-        try disk.syncDirectory(folder)
+        if content?.file != last?.content?.file { try disk.syncDirectory(folder) }
         try RecordFile.write(backup, to: "\(generation).json", in: folder, on: disk)
         try discardIncoming()
-        guard let content else { return try DetachedCopy.unlink(backup.name, from: root, on: disk) }
-        let served = try DetachedCopy.makeRoom(
-            for: backup.name, in: root, replication: replication ?? info.replication, on: disk)
-        try disk.link(path(of: content.file), to: served)
-        try disk.syncDirectory(root)
     }
 
     /// Returns whether a volume's last `backup` explains why the cluster no longer has the volume.
@@ -125,10 +114,21 @@ struct VolumeHistory: Sendable {
     ///
     /// - Returns: The numbers of the removed generations.
     func prune(keeping count: Int, upTo number: Int, sparing spared: Int? = nil) throws -> [Int] {
-        guard let (kept, expendable) = try divide(keeping: count, upTo: number, sparing: spared)
+        guard try mayHaveSurplus(keeping: count, upTo: number),
+            let (kept, expendable) = try divide(keeping: count, upTo: number, sparing: spared)
         else { return [] }
         try remove(expendable.map(\.number), keepingFilesOf: kept)
         return expendable.map(\.number)
+    }
+
+    /// Returns `false` if pruning would remove nothing, and that shows without reading all generations.
+    private func mayHaveSurplus(keeping count: Int, upTo number: Int) throws -> Bool {
+        let files = try disk.listIfPresent(folder)
+        let numbers = RecordFile.numbers(among: files)
+        guard let newest = numbers.last, numbers.count(where: { $0 <= number }) <= count else {
+            return true
+        }
+        return files.filter { $0.hasSuffix(".dat") } != [(try? backup(newest))?.content?.file]
     }
 
     /// Returns the oldest generations whose removal would free a data file, if there are any.
