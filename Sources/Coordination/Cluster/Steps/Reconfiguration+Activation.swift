@@ -44,16 +44,24 @@ extension Reconfiguration {
         // The membership is already committed, so a move or repair has succeeded even if activation
         // fails. Report the error only if the job's sole purpose is to keep the volume available.
         if job.job.kind.isControl { for result in results { _ = try result.get() } }
-        // The job waits for heartbeats to show that each member has left this epoch's fence. It
-        // skips a member that has gone or reopened, because that member will not report this
-        // activation.
-        try await job.awaitReport(within: Reconfiguration.fenceTimeout) { now in
-            members.allSatisfy { member in
-                guard let status = now.replica(in: member.directory)?.status,
-                    status.openID == member.status?.openID
+        // The job waits for heartbeats to show that each member has left this epoch's fence, or a
+        // busy leader would reconfigure the volume again and again. It does not hold up the next
+        // reconfiguration once a member has gone, reopened or suspended its changes.
+        let areActive = results.allSatisfy { (try? $0.get()) != nil }
+        try await job.awaitReport(
+            within: areActive ? JobRun.reportTimeout : Reconfiguration.fenceTimeout
+        ) { now in
+            var isReported = true
+            for member in members {
+                guard let replica = now.replica(in: member.directory), let status = replica.status,
+                    status.openID == member.status?.openID, !replica.server.isSilent,
+                    status.epoch != epoch || status.phase != .suspended
                 else { return true }
-                return status.epoch > epoch || (status.epoch == epoch && status.phase != .fenced)
+                if status.epoch < epoch || (status.epoch == epoch && status.phase == .fenced) {
+                    isReported = false
+                }
             }
+            return isReported
         }
     }
 
