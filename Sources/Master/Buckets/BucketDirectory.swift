@@ -115,13 +115,28 @@ struct BucketDirectory {
         return true
     }
 
-    /// Returns the layouts for a names volume, the best first.
-    func layouts(ofNames bucket: BucketName, beside data: LayoutKey) -> [LayoutKey] {
-        NamesProtection(forData: data.replication).initialSettings.flatMap { setting in
+    /// Returns the plans for a names volume, the best first.
+    ///
+    /// A volume that lacks a replica while a server is away gets it on that server's return. It
+    /// therefore comes before one whose setting asks for as few.
+    func plans(forNames bucket: BucketName, beside data: LayoutKey) -> [GrowthPlan] {
+        let full = NamesProtection(forData: data.replication).initialSettings.flatMap { setting in
             ["ssd", data.diskType].map {
-                LayoutKey(collection: bucket.namesCollection, replication: setting, diskType: $0)
+                let layout = LayoutKey(
+                    collection: bucket.namesCollection, replication: setting, diskType: $0)
+                return GrowthPlan(layout: layout, volumes: 1)
             }
         }
+        let reduced = full.compactMap { plan in
+            ReducedPlacement(topology: topology, layout: plan.layout).placement.map { placement in
+                var plan = plan
+                plan.placement = placement
+                return plan
+            }
+        }
+        let most = full[0].placement.copies
+        return full.prefix { $0.placement.copies == most } + reduced
+            + full.drop { $0.placement.copies == most }
     }
 
     /// Returns a bucket's data volumes.

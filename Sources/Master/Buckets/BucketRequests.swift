@@ -101,20 +101,10 @@ struct BucketRequests {
 
     /// Returns the best plan for a names volume that the servers allow.
     func planForNames(of bucket: BucketName) -> GrowthPlan {
-        let topology = core.topology
-        let plans = BucketDirectory(topology: topology, isWarmingUp: false)
-            .layouts(ofNames: bucket, beside: core.layout(for: dataLayout(of: bucket)))
-            .map { GrowthPlan(layout: $0, volumes: 1) }
-        let reduced = plans.compactMap { plan in
-            ReducedPlacement(topology: topology, layout: plan.layout).placement.map { placement in
-                var plan = plan
-                plan.placement = placement
-                return plan
-            }
-        }
-        // The last plan is that of the data, whose failure explains the most.
-        return (plans + reduced).first { (try? core.previewPlacement($0)) != nil }
-            ?? plans[plans.count - 1]
+        let plans = BucketDirectory(topology: core.topology, isWarmingUp: false)
+            .plans(forNames: bucket, beside: core.layout(for: dataLayout(of: bucket)))
+        // The last plan asks for the least, so its failure explains the most.
+        return plans.first { (try? core.previewPlacement($0)) != nil } ?? plans[plans.count - 1]
     }
 
     private func create(_ bucket: BucketName, isPreview: Bool) async throws -> LeaderReply {

@@ -6,7 +6,7 @@ import ReplicaControl
 
 /// A request to create new volumes for a ``Layout`` (a group of volumes with equal settings).
 package struct GrowthPlan: Sendable {
-    var layout: LayoutKey
+    var layout: LayoutKey { didSet { assert(layout.replication == oldValue.replication) } }
     package var constraint: PlacementConstraint
     var volumes: Int
     var preallocate: UInt64

@@ -108,7 +108,8 @@ struct LeaderSite: SiteResources {
         // Names are protected as this site would protect those of a new bucket. For any other
         // volume, the place that the reception has planned is tried first.
         if let bucket = CollectionKind(entry.collection).bucketOfNames {
-            plan.layout = BucketRequests(core: core).planForNames(of: bucket).layout
+            plan = BucketRequests(core: core).planForNames(of: bucket)
+            plan.id = entry.volume
         } else if let place = try? await reception().place(for: entry.volume),
             !place.avoided.isEmpty || place.diskType != plan.layout.diskType
         {

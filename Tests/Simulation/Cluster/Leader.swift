@@ -116,6 +116,10 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
         }
     }
 
+    func withServers(_ servers: [ConnectedServer], _ body: (inout ServerNode) -> Void) {
+        for server in servers { topology.withServer(server.key, body) }
+    }
+
     func noteMissedPing(of key: ServerKey, after heartbeatCount: UInt64) {
         guard !hasEnded, topology.noteMissedPing(of: key, after: heartbeatCount) != nil else {
             return

@@ -60,9 +60,9 @@ final class ModelCluster {
 
     private func createBucket(for users: Scenario.Users) {
         guard let bucket = users.bucket else { return }
-        let layouts = BucketDirectory(topology: master.topology, isWarmingUp: false)
-            .layouts(ofNames: bucket, beside: master.topology.uploadLayout(for: users.layout))
-        let created = layouts.first { grow(GrowthPlan(layout: $0, volumes: 1)) > 0 }
+        let plans = BucketDirectory(topology: master.topology, isWarmingUp: false)
+            .plans(forNames: bucket, beside: master.topology.uploadLayout(for: users.layout))
+        let created = plans.first { grow($0) > 0 }
         precondition(created != nil, "bucket \(bucket) cannot be created")
     }
 

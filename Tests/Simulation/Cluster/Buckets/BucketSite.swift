@@ -102,7 +102,7 @@ final class BucketSite: @unchecked Sendable {
         }
         let data = LayoutKey(collection: bucket.dataCollection, replication: replication)
         if request.action == .create, try directory.needsCreation(bucket) {
-            try await create(firstOf: directory.layouts(ofNames: bucket, beside: data), by: leader)
+            try await create(firstOf: directory.plans(forNames: bucket, beside: data), by: leader)
         }
         var reply = try directory.find(bucket, expected: request.volume)
         if [.assign, .delete].contains(request.action),
@@ -127,14 +127,14 @@ final class BucketSite: @unchecked Sendable {
             if world.site != nil, all.count < 3, world.chance(4),
                 !isCreating(in: bucket, by: leader)
             {
-                try await create(firstOf: [data], by: leader)
+                try await create(firstOf: plans(for: data, by: leader), by: leader)
             }
             guard let id = world.pick(from: assignable(all, of: data, by: leader)) else {
                 // A new volume takes files only after its heartbeat, for which a real leader waits too.
                 let mayGrow = !world.isFaulty && world.now > grownAt + 3 * second
                 if all.count < 3 || mayGrow, !isCreating(in: bucket, by: leader) {
                     grownAt = world.now
-                    try await create(firstOf: [data], by: leader)
+                    try await create(firstOf: plans(for: data, by: leader), by: leader)
                 }
                 throw BucketError(.unavailable, "no volume is writable")
             }
@@ -185,23 +185,29 @@ final class BucketSite: @unchecked Sendable {
         }
     }
 
-    private func create(firstOf layouts: [LayoutKey], by leader: Leader) async throws(BucketError) {
-        let layouts = layouts.filter(\.diskType.isEmpty)
-        let plans =
-            layouts.map { ($0, $0.replication) }
-            + layouts.compactMap { layout in
-                reducedPlacement(of: layout, by: leader).map { (layout, $0) }
-            }
-        for (layout, placement) in plans where world.oracle.ids.count < 20 || !world.isFaulty {
+    private func plans(for layout: LayoutKey, by leader: Leader) -> [GrowthPlan] {
+        let full = GrowthPlan(layout: layout, volumes: 1)
+        guard let placement = reducedPlacement(of: layout, by: leader) else { return [full] }
+        var reduced = full
+        reduced.placement = placement
+        return [full, reduced]
+    }
+
+    private func create(firstOf plans: [GrowthPlan], by leader: Leader) async throws(BucketError) {
+        for plan in plans
+        where plan.layout.diskType.isEmpty && (world.oracle.ids.count < 20 || !world.isFaulty) {
+            let layout = plan.layout
             guard
                 let servers = world.chooseServers(
-                    for: placement, among: leader, areResponsive: true)
+                    for: plan.placement, among: leader, areResponsive: true)
             else { continue }
+            leader.withServers(servers) { $0.reserve("") }
+            defer { leader.withServers(servers) { $0.release("") } }
             let id = world.site?.newVolumeID() ?? world.oracle.addVolume(ttl: .none)
             collections[id] = layout.collection
             let info = VolumeInfo(
                 id: id, collection: layout.collection,
-                replication: plant == .reducedForGood ? placement : layout.replication)
+                replication: plant == .reducedForGood ? plan.placement : layout.replication)
             try await run(
                 .create(info, on: servers.map(\.key), preallocate: 0, timeout: .seconds(5)), id,
                 leader)

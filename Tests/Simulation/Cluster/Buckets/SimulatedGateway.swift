@@ -16,6 +16,8 @@ final class SimulatedGateway: @unchecked Sendable {
     let cache: BucketCache
     var isAlive = true
     var pausedUntil: Ticks = 0
+    /// When each server that answers no ping is found to be silent.
+    var silences: [String: Ticks] = [:]
 
     init(_ site: BucketSite, node: Int = nodes.lowerBound, sweepWait: Duration) {
         var settings = BucketSettings()
@@ -88,14 +90,27 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     func send(_ request: HostRequest, to url: String, timeout: Duration, silenceTimeout: Duration?)
         async throws(BucketError) -> HostReply
     {
-        // The pings belong to the HTTP client, for which the shorter timeout stands here.
-        let isSilent = !world.answersPing(of: gateway.node, world.machine(at: url))
         let timeout =
-            silenceTimeout.flatMap { isSilent ? max($0, .milliseconds(1500)) : nil } ?? timeout
+            try silenceTimeout.flatMap { limit throws(BucketError) in try shortened(limit, for: url)
+            } ?? timeout
         guard let planter else { return try await deliver(request, to: url, timeout: timeout) }
         return try await planter.send(request) { request throws(BucketError) in
             try await deliver(request, to: url, timeout: timeout)
         }
+    }
+
+    /// Stands in for the HTTP client's pings: returns the timeout for a silent server, or throws if that is known.
+    private func shortened(_ silenceTimeout: Duration, for url: String) throws(BucketError)
+        -> Duration?
+    {
+        guard !world.answersPing(of: gateway.node, world.machine(at: url)) else {
+            gateway.silences[url] = nil
+            return nil
+        }
+        let detection = gateway.silences[url] ?? world.now + 1500 * millisecond
+        gateway.silences[url] = detection
+        guard world.now < detection else { throw BucketError(.unavailable, "it answers no ping") }
+        return max(silenceTimeout, .microseconds(detection - world.now))
     }
 
     private func deliver(_ request: HostRequest, to url: String, timeout: Duration)
