@@ -1,5 +1,5 @@
-import Cluster
 import Allocation
+import Cluster
 import HTTPClient
 import HTTPServer
 package import Log
