@@ -14,6 +14,8 @@ import ReplicaControl
 struct Reconfiguration: Sendable {
     /// The fence timeout for a member that the volume can continue without.
     static let fenceTimeout = Duration.seconds(2)
+    /// How many times as long as the others such a member may take, if that is beyond the timeout.
+    private static let slownessFactor = 4
     /// The largest difference in file count to reconcile while writes are paused.
     ///
     /// A member that is further behind catches up later, if the others can accept writes alone.
@@ -24,6 +26,8 @@ struct Reconfiguration: Sendable {
         var replica: ObservedReplica
         var digest: ReplicaDigest?
         var currentFor = Duration.zero
+        /// How long the replica took to answer the fence.
+        var delay = Duration.zero
 
         var directory: DirectoryID { replica.directory }
         var isIncomplete: Bool { replica.status?.isIncomplete == true }
@@ -294,12 +298,14 @@ struct Reconfiguration: Sendable {
             // A replica flags the writes that it accepted outside an epoch. Clear that flag if
             // those writes are about to be compared, merged or taken as the volume's content.
             let resets = change.merges || (isMember && set.row.mode != .epochs)
+            let start = try job.environment.withState { _, _, conditions in conditions.now }
             let reply = try await job.direct(
                 replica, .fence(resetsChanges: resets), epoch: epoch, timeout: timeout)
+            let end = try job.environment.withState { _, _, conditions in conditions.now }
             if resets { job.updateNote { $0.resets[reply.status.openID] = epoch } }
             return Fenced(
                 replica: replica.replacing(status: reply.status), digest: reply.digest,
-                currentFor: reply.currentFor)
+                currentFor: reply.currentFor, delay: end - start)
         }
         let all = members + outsiders
         var results = await all.inParallel { replica throws(StepError) in
@@ -313,16 +319,19 @@ struct Reconfiguration: Sendable {
         func fencedMembers() -> [ObservedReplica] {
             zip(members, results).compactMap { try? $1.get().replica }
         }
-        // Slow replicas get a second, longer wait, unless the epoch can do without them.
+        // Slow replicas get a second, longer wait. If the epoch can do without them, they get it only
+        // beside others that were slow too, since excluding one of several slow disks gains nothing.
         let isEnough = canFormEpoch(fencedMembers()) && (change.isEmpty || job.job.kind.isControl)
+        let othersDelay = results.compactMap { try? $0.get().delay }.max() ?? .zero
+        let timeout = isEnough ? othersDelay * Reconfiguration.slownessFactor : JobRun.shortTimeout
         let slow = results.indices.filter { index in
             guard case .failure(let error) = results[index] else { return false }
-            return error.kind == .unreachable && !isEnough
+            return error.kind == .unreachable && timeout > Reconfiguration.fenceTimeout
         }
         let again = await slow.inParallel { index throws(StepError) in
             // Changes wait for this job, although a new file could go to another volume.
             try await job.environment.unlessSilent(all[index].server) { () throws(StepError) in
-                try await fence(all[index], JobRun.shortTimeout)
+                try await fence(all[index], timeout)
             }
         }
         for (index, result) in zip(slow, again) { results[index] = result }
