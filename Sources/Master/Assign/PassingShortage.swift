@@ -37,6 +37,11 @@ struct PassingShortage {
     /// The cause if a server is away, or on its way.
     var serverCause: String? { connectedCause ?? disconnectedCause }
 
+    /// The servers that get no replicas because they cannot exchange changes with another, with the reasons.
+    var unlinkedServers: [ServerKey: String] {
+        layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
+    }
+
     /// The cause if volumes that are being created have reserved a server's last slots.
     ///
     /// A server without `-max` offers only a few slots at a time, and adds more as they are taken.

@@ -15,10 +15,13 @@ struct ReducedPlacement {
         guard topology.allowsFewerReplicas, topology.catalog.isEnabled,
             let reduced = full.withOneFewer
         else { return nil }
-        let open = topology.servers.values.filter { $0.hasSlotSoon(layout.diskType) }
+        let shortage = PassingShortage(topology, layout: layout)
+        let unlinked = shortage.unlinkedServers
+        let open = topology.servers.values.filter {
+            $0.hasSlotSoon(layout.diskType) && unlinked[$0.key] == nil
+        }
         guard full.fit(open.compactMap(\.facts?.location)) < full.copies,
-            PassingShortage(topology, layout: layout).serverCause != nil,
-            topology.whyImpossible(full) == nil
+            !unlinked.isEmpty || shortage.serverCause != nil, topology.whyImpossible(full) == nil
         else { return nil }
         return reduced
     }
@@ -36,13 +39,14 @@ extension Topology {
         return ReducedPlacement(topology: self, layout: layout).placement ?? layout.replication
     }
 
-    /// Has a layout go on with one replica fewer; returns `false` if it may not, or does so already.
+    /// Has a layout go on with one replica fewer; returns `false` if it may not.
+    ///
+    /// Several assigns can have waited for the same growth, and each of them has to try again.
     mutating func beginReduction(of layout: LayoutKey) -> Bool {
-        guard reducedLayouts[layout] == nil,
-            ReducedPlacement(topology: self, layout: layout).placement != nil
-        else { return false }
-        reducedLayouts[layout] = now
-        updateVolumes(of: layout)
+        guard ReducedPlacement(topology: self, layout: layout).placement != nil else {
+            return false
+        }
+        if reducedLayouts.updateValue(now, forKey: layout) == nil { updateVolumes(of: layout) }
         return true
     }
 

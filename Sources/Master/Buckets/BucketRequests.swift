@@ -116,7 +116,10 @@ struct BucketRequests {
             do throws(Refusal) {
                 _ = try core.previewPlacement(plan)
             } catch {
-                let cause = core.shared.withLock { PassingShortage($0, layout: plan.layout).cause }
+                let cause = core.shared.withLock { shared in
+                    let shortage = PassingShortage(shared, layout: plan.layout)
+                    return shortage.cause ?? shortage.unlinkedServers.values.min()
+                }
                 let reason = cause ?? error.text.split(separator: "\n").joined(separator: "; ")
                 throw BucketError(
                     cause == nil ? .full : .unavailable, "no volume can be added: \(reason)")

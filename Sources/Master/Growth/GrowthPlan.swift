@@ -78,8 +78,7 @@ extension MasterShared {
     private func placement(_ plan: GrowthPlan, avoids: Bool) -> Placement {
         let disk = plan.layout.diskType
         let node = PlacementConstraint(node: plan.constraint.node)
-        let failing =
-            plan.layout.replication.copies > 1 ? PeerFailure.serversToAvoid(in: topology) : [:]
+        let failing = PassingShortage(topology, layout: plan.layout).unlinkedServers
         // One size for all servers keeps their rooms in proportion to their bytes.
         let sizes = topology.servers.values.compactMap { $0.preferredVolumeSize(disk) }
         let volumeSize = min(topology.volumeSizeLimit, sizes.max() ?? .max)

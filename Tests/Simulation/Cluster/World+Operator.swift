@@ -4,6 +4,7 @@ import Platform
 import ReplicaControl
 
 @testable import Cluster
+@testable import Master
 @testable import Needles
 @testable import Replication
 
@@ -34,9 +35,10 @@ extension World {
         -> [ConnectedServer]?
     {
         let diskType = rules == nil ? "" : "ssd"
+        let unlinked = PeerFailure.serversToAvoid(in: leader.topology)
         var pool = leader.map.connectedServers.filter {
             !leader.map.isDrained($0) && $0.diskTypes.contains(diskType)
-                && !(areResponsive && $0.isSilent)
+                && !(areResponsive && ($0.isSilent || unlinked[$0.key] != nil))
         }
         pool.shuffle(using: &generator)
         var chosen: [ConnectedServer] = []

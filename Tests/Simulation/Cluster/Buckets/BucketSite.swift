@@ -171,7 +171,10 @@ final class BucketSite: @unchecked Sendable {
             plant == .needlessReduction
             ? layout.replication.withOneFewer
             : ReducedPlacement(topology: leader.topology, layout: layout).placement
-        let open = leader.topology.servers.values.filter { $0.free("") > 0 }.compactMap(\.facts)
+        // Placement never uses a server that cannot exchange changes with another.
+        let unlinked = PeerFailure.serversToAvoid(in: leader.topology)
+        let open = leader.topology.servers.values
+            .filter { $0.free("") > 0 && unlinked[$0.key] == nil }.compactMap(\.facts)
         if reduced != nil, layout.replication.fit(open.map(\.location)) == layout.replication.copies
         {
             world.fail(111, "\(layout) goes without a replica for which a server has room")
