@@ -1,3 +1,4 @@
+import Allocation
 import Model
 import ReplicaControl
 import Testing
