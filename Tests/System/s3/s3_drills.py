@@ -331,7 +331,7 @@ def readiness(lab, _):
     lab.servers, gone = lab.servers[:1], lab.servers[1:]
     for server in gone:
         server.kill()
-    lab.wait("the end of the lease", lambda: probe.expect(503, "GET", "readyz"))
+    lab.wait("the end of the lease", lambda: probe.expect("ServiceUnavailable", "GET", "readyz"))
     probe.expect(200, "GET", "healthz")
 
 
