@@ -21,6 +21,8 @@ package final class BucketCache: Sendable {
         var places: [Subject: Place] = [:]
         /// Until when each server that has failed to respond is asked last.
         var silent: [String: Duration] = [:]
+        /// When each server has last answered for a volume that has other servers too.
+        var answered: [String: Duration] = [:]
         /// The assigned ids for small files, by names volume; `next` is `nil` while more are asked for.
         var spareIDs: [VolumeID: (next: FileID?, count: UInt64, until: Duration)] = [:]
         /// The number of background deletions that are running.
@@ -32,6 +34,8 @@ package final class BucketCache: Sendable {
     private static let entryLimit = 1 << 17
     private static let placeLifetime = Duration.seconds(3)
     private static let silenceTime = Duration.seconds(10)
+    /// How long an answer shows that its server is still there.
+    private static let answerLifetime = Duration.seconds(1)
     /// Ids last only briefly, so that a quota or a full volume soon takes effect.
     private static let idLifetime = Duration.seconds(1)
     private static let refillWait = Duration.milliseconds(100)
@@ -83,6 +87,17 @@ package final class BucketCache: Sendable {
 
     func noteSilence(of server: String, now: Duration) {
         state.withLock { $0.silent[server] = now + Self.silenceTime }
+    }
+
+    func noteAnswer(of server: String, now: Duration) {
+        state.withLock { state in
+            if state.answered.count >= Self.entryLimit { state.answered = [:] }
+            state.answered[server] = now
+        }
+    }
+
+    func hasJustAnswered(_ server: String, now: Duration) -> Bool {
+        state.withLock { $0.answered[server].map { now < $0 + Self.answerLifetime } ?? false }
     }
 
     /// Returns the servers with the silent ones last, so that not every request waits for a dead one.

@@ -90,15 +90,27 @@ package final class BucketHandle: Sendable {
         _ operation: HostRequest.Operation, in volume: VolumeID, to server: String,
         hasOthers: Bool = false
     ) async throws(BucketError) -> HostReply {
+        // A change that a dead server does not answer cannot go to another, whereas a read can.
+        if hasOthers, !operation.isRepeatable, !cache.hasJustAnswered(server, now: environment.now)
+        {
+            do {
+                _ = try await send(
+                    .read(RecordKey.descriptor), in: volume, to: server, hasOthers: true)
+            } catch {
+                if error.kind == .unavailable { throw error }
+            }
+        }
         // The clock is read just before a record leaves, so that no retry can outlast a sweep's wait.
         // Only `extents` can be new; a part's `replaced` ones are in the record that it replaces.
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
         do {
-            return try await environment.send(
+            let reply = try await environment.send(
                 HostRequest(operation, in: volume, of: name), to: server,
                 timeout: operation.timeout,
                 silenceTimeout: hasOthers ? operation.silenceTimeout : nil
             )
+            if hasOthers { cache.noteAnswer(of: server, now: environment.now) }
+            return reply
         } catch {
             guard error.kind == .unknown, operation.isRepeatable else { throw error }
             cache.noteSilence(of: server, now: environment.now)
