@@ -246,6 +246,29 @@ import Testing
         }
     }
 
+    @Test func aRestoredCatalogComparesMembersThatHaveDivergedSince() {
+        World.play(racks: [3], seeds: 1...3) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[1].takeBackup()
+            try world.put(0, in: id, on: 0)
+            let catalog = world.register
+            world.machines[0].stop()
+            try world.restoreSnapshot(on: 1)
+            try world.run(for: 5 * second)
+            try world.perform(.repair, for: id)
+            world.restoreMasters(catalog, after: 5 * second)
+            world.machines[0].start()
+            let hasDiverged = { world.register.catalog[id]?.hasDiverged == true }
+            try world.wait(for: "the first comparison", hasDiverged)
+            try world.run(for: second)
+            // Only the members' mode now shows that the backup is outdated.
+            world.machines[2].stop()
+            world.restoreMasters(catalog, after: 5 * second)
+            try world.expect(!hasDiverged(), "the restored row")
+            try world.wait(for: "the second comparison", hasDiverged)
+        }
+    }
+
     @Test func aRepairedFileLosesAMergeToALaterVersion() {
         World.play(racks: [3], seeds: 1...1) { world in
             world.oracle.padding = 10_000

@@ -70,8 +70,12 @@ extension Checker {
         row.catchUp(past: newest)
         guard self.set.isLive else { return row }
         row.recallGoal(from: self.set.members)
+        // Witnesses that have entered compatibility mode since may differ, and have to be compared.
         let witnessesAreCurrent =
-            !witnesses.isEmpty && witnesses.allSatisfy { $0.status?.epoch == newest }
+            !witnesses.isEmpty
+            && witnesses.allSatisfy {
+                $0.status?.epoch == newest && $0.status?.phase != .compatibility
+            }
         // If another replica has joined since, a member that is behind may have been given up for
         // it, with changes that the witnesses never got.
         let mayBeReplaced =
