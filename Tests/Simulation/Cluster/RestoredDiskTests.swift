@@ -264,7 +264,10 @@ import Testing
             // Only the members' mode now shows that the backup is outdated.
             world.machines[2].stop()
             world.restoreMasters(catalog, after: 5 * second)
-            try world.expect(!hasDiverged(), "the restored row")
+            try world.wait(for: "a new epoch") {
+                world.register.catalog[id]?.epoch != catalog.catalog[id]?.epoch
+            }
+            try world.expect(world.register.catalog[id]?.stage == .adopting, "an adoption")
             try world.wait(for: "the second comparison", hasDiverged)
         }
     }
