@@ -102,6 +102,8 @@ def limits(cluster, _):
         check(report(cluster, directory=f"/once{number}", run=1) == 200, "a one-off backup was refused")
     found = known(cluster)
     check(len(found) == 32 and "once39" in found and 3600 <= found["hourly"]["intervalSeconds"] < 3700, f"these are kept: {found}")
+    # The newest backup is never dropped, so a one-off of the same second would keep a place for the last run.
+    time.sleep(1)
     check([406] * 3 in [schedule(f"many{number}") for number in range(32)] and "hourly" in known(cluster), "a schedule was dropped")
     cluster.run("backup -dir=backup", says="the leader was not told of this run")
 
