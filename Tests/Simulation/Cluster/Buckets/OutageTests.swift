@@ -63,7 +63,10 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
                 let server = try #require(run.world.machines[0].server)
                 let connection = try #require(server.connection)
                 run.separateFirst(from: [1, 2] + masters.filter { $0 != connection.leader.node })
+                // The other servers could otherwise reconnect to the deposed leader, and stay there.
+                run.world.network.separate([connection.leader.node], from: [1, 2], until: .max)
                 run.world.elect(after: 0, lingering: 60 * second)
+                for other in run.world.machines[1...] { other.server?.connection = nil }
                 try run.world.run(for: 400 * millisecond)
                 server.connection = connection
             }
