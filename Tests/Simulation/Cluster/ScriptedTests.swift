@@ -348,6 +348,41 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func newMastersDoNotAdoptAnUnfinishedCopy(hasLog: Bool) {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.breakMove(of: id, from: 0, to: 2)
+            try world.put(0, in: id, on: 1)
+            let copy = world.machines[2].directory
+            world.recoverMasters(from: hasLog ? world.register : MasterState())
+            try world.wait(for: "the adoption") { world.register.catalog[id]?.stage == .adopting }
+            world.machines[2].start()
+            var wasMember = false
+            try world.wait(for: "the volume to use epochs beside the copy") {
+                let row = world.register.catalog[id]
+                wasMember = wasMember || row?[copy] == .member
+                return wasMember
+                    || (row?.mode == .epochs && world.health(of: id)?.set.replica(in: copy) != nil)
+            }
+            try world.expect(!wasMember, "the copy to be no member")
+        }
+    }
+
+    @Test func aForeignVolumeReplacesLostMembersOnlyByAccept() {
+        World.play(racks: [3], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            world.machines[0].stop()
+            world.machines[1].stop()
+            world.recoverMasters(from: world.register)
+            OperatorFaults(world: world).insertForeignDisk(with: id, into: world.machines[2])
+            world.machines[2].start()
+            try world.run(for: 60 * second)
+            try world.expect(world.register.catalog[id]?.stage == .adopting, "an open adoption")
+            try world.expect(world.health(of: id)?.mayBeStale == true, "a warning")
+            try world.expect(world.health(of: id)?.isHealthy == false, "no healthy verdict")
+        }
+    }
+
     @Test func aReplicaThatNewMastersHaveNotSeenIsGivenUpOnlyByAccept() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
