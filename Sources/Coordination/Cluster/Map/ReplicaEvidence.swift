@@ -67,10 +67,16 @@ struct ReplicaEvidence {
 
     /// Whether the volume is being adopted, and its unseen members may have gone on without these.
     ///
-    /// That takes epochs: under SeaweedFS's protocol, changes fail while a replica is away.
+    /// That takes epochs: under SeaweedFS's protocol, changes fail while a replica is away. But
+    /// replicas with a lower setting than the missing members' may never have been their peers.
     var mayMembersBeStale: Bool {
-        self.set.hasUnseenMembers
-            && self.set.members.compactMap(\.status).contains {
+        guard self.set.hasUnseenMembers else { return false }
+        let present = self.set.members
+        let areStrangers =
+            !present.isEmpty && !self.set.missing.isEmpty
+            && present.allSatisfy { $0.info.replication.copies < self.set.wanted }
+        return areStrangers
+            || present.compactMap(\.status).contains {
                 $0.hasUsedEpochs
                     || ($0.storedEpoch != 0
                         && Self.storedEpoch($0, authority: self.set.authority) == nil)
@@ -112,6 +118,11 @@ extension ObservedReplica {
     /// The directory of the same server from which the replica has just been moved, if any.
     var formerDirectory: DirectoryID? {
         server.directories.first { $0.id.bits == status?.movedFrom }?.id
+    }
+
+    /// Whether the replica was copied in order to join, and has never been brought up to date for that.
+    var isUnfinishedCopy: Bool {
+        isHeld && status.map { !$0.wasActive && $0.storedEpoch == 0 } == true
     }
 
     /// Whether the replica has opened as its volume's only one, which needs no leader to take changes.

@@ -121,13 +121,21 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
                 $0.replication.copies < $1.replication.copies
             })
         else { return nil }
-        let admitted = observed.map(\.directory).filter {
-            legacyMembership.include($0, of: info.id)
-        }
+        let admitted = observed.filter { isAdoptable($0, among: observed, members: []) }
+            .map(\.directory).filter { legacyMembership.include($0, of: info.id) }
         return VolumeRow(
             discovered: info, members: (legacyMembership.members[info.id] ?? []) + admitted,
             epoch: observed.map { ReplicaEvidence.newestEpoch($0, authority: authority) }.max() ?? 0
         )
+    }
+
+    /// Returns whether an adoption makes a replica a member.
+    ///
+    /// An unfinished copy lacks the changes since it began, so it counts only if no other replica is known.
+    private static func isAdoptable(
+        _ replica: ObservedReplica, among observed: [ObservedReplica], members: [DirectoryID]
+    ) -> Bool {
+        !replica.isUnfinishedCopy || (members.isEmpty && observed.allSatisfy(\.isUnfinishedCopy))
     }
 
     /// Adds replicas as members in the two cases that need no reconciliation.
@@ -140,6 +148,7 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
         for replica in observed {
             let role = row[replica.directory]
             if row.stage == .adopting, role == nil,
+                isAdoptable(replica, among: observed, members: row.members),
                 legacyMembership.include(replica.directory, of: row.id)
             {
                 row.admit(replica.directory)
