@@ -121,6 +121,12 @@ public final class Volume: Sendable {
         var hasRedatedDeletes = false
         var replication: ReplicaPlacement { didSet { signal?.raise() } }
         var restrictions = WriteRestrictions() { didSet { signal?.raise() } }
+        /// The latest append that the disk has failed.
+        var failedAppend: FailedAppend?
+        /// Whether a sync of published records has failed, so that they may exist only in memory.
+        ///
+        /// No later sync can change that, so the index must not cover them.
+        var hasLostSync = false
         /// Recovery work, such as truncating a torn record, that is deferred until the first write
         /// or delete; see `prepareForChange`.
         var preparation: Preparation?
@@ -186,6 +192,8 @@ public final class Volume: Sendable {
     package let originalTimes = OriginalTimes()
     /// Whether ``damagedFiles`` may have entries; while false, reads skip locking that list.
     let mayListDamage: Atomic<Bool>
+    /// Whether ``DisplacedRecords`` has created a file that the server has not listed yet.
+    let hasNewDisplacedRecords = Atomic(false)
     /// The progress of background verification; see ``scrubStatus``.
     let scrubState = Mutex(ScrubState())
     /// Serializes checkpoints, index repairs and updates of the `.vif` file.
@@ -245,12 +253,14 @@ public final class Volume: Sendable {
         }
     }
 
-    /// Makes the volume refuse writes and deletes after a disk failure.
+    /// Makes the volume refuse writes and deletes after a disk failure that it cannot undo.
     ///
-    /// The first reason is kept until the volume is reopened.
+    /// The first such reason is kept until the volume is reopened.
     func becomeReadOnly(_ reason: String) {
         let changed = state.withLock { state in
-            guard !state.restrictions.isFaulted else { return false }
+            guard !state.restrictions.isFaulted || state.failedAppend?.isPending == true
+            else { return false }
+            state.failedAppend = nil
             state.restrictions[.fault] = .init(reason: reason)
             return true
         }

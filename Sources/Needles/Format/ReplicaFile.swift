@@ -137,6 +137,12 @@ extension Volume {
         }
     }
 
+    /// Writes the replica file again if the device has lost its content; blocks.
+    func rewriteLostReplicaFile() throws(NeedleError) {
+        guard replicaFileStore.failure.withLock({ $0 != nil }) else { return }
+        try updateReplicaFile { _ in true }
+    }
+
     /// Changes the replica file; `edit` returns whether the change has to survive a power failure.
     ///
     /// Blocks. ``replicaFile`` shows the change even if the write to disk fails.

@@ -48,6 +48,7 @@ extension Volume {
     func checkpointLocked() throws(NeedleError) {
         // After a move, the unindexed entries and a shared index belong to the successor.
         guard successor == nil else { return }
+        try requireNoLostSync()
         let (snapshot, flushing) = state.withLock { state in
             // Move the entries to write into `flushing`, including any left by a failed checkpoint.
             // New writes go to a fresh map meanwhile.
@@ -133,13 +134,25 @@ extension Volume {
     }
 
     func sync(_ data: DataFile) throws(NeedleError) {
+        try requireNoLostSync()
         do throws(DiskError) {
             try syncReplicaFile()
             try data.file.sync()
         } catch {
-            becomeReadOnly("fsync failed (\(error)); restart after checking the disk")
+            noteLostSync(error)
             throw NeedleError(error)
         }
+    }
+
+    /// Stops changes and checkpoints after a failed sync that may have included published records.
+    func noteLostSync(_ error: DiskError) {
+        state.withLock { $0.hasLostSync = true }
+        becomeReadOnly("fsync failed (\(error)); restart after checking the disk")
+    }
+
+    private func requireNoLostSync() throws(NeedleError) {
+        guard state.withLock({ $0.hasLostSync }) else { return }
+        throw .readOnly(id, reason: "an earlier fsync failed; restart after checking the disk")
     }
 
     /// Returns the CRC-32C of a record's header and footer, or 0 if there is no record.

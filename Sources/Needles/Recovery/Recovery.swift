@@ -15,6 +15,10 @@ struct Recovery {
     private(set) var report = RecoveryReport()
     /// The disk failure that makes the volume read-only, if any.
     private var fault: String?
+    /// Whether the data file is open for writing.
+    private var isWritable = false
+    /// Whether the scanned records could not be made durable.
+    private var hasLostSync = false
     /// The generation numbers of the volume's index files (`<volume>.<n>.lmdb`), newest first.
     private var generations: [UInt64]
     /// Whether the volume is known to have no index file, which saves a directory listing.
@@ -43,7 +47,6 @@ struct Recovery {
     mutating func open() throws(NeedleError) -> Volume.State {
         try finishCompaction()
         syncDataDirectory()
-        let isWritable: Bool
         let file: any DiskFile
         (file, isWritable) = try openData()
         let data = try DataFile.open(file, of: paths.name, bases: bases)
@@ -64,7 +67,7 @@ struct Recovery {
         }
         // A volume of SeaweedFS stays as it is, with any space that was preallocated for it.
         if state.preparation?.hasForeignIndex != true { file.releaseSpeculativeSpace() }
-        apply(info, isWritable: isWritable, to: &state)
+        apply(info, to: &state)
         state.countDuplicatedBase()
         report.needles = state.counts.files
         return state
@@ -170,6 +173,9 @@ struct Recovery {
     private mutating func scanUnindexed(
         _ generation: Volume.Generation, _ checkpoint: Checkpoint, _ length: UInt64
     ) throws(NeedleError) -> Volume.State {
+        if isWritable, checkpoint.watermark < length {
+            UnwrittenPages.rewrite(in: generation.data, from: checkpoint.watermark)
+        }
         var builder = IndexBuilder(index: generation.index, data: generation.data, from: checkpoint)
         builder.digest = try? generation.index.volumeDigest()
         let cursor = try RecordCursor(
@@ -245,6 +251,7 @@ struct Recovery {
         } catch {
             // A read-only file has no unsynced writes.
             guard !error.isPermission, error.code != DiskError.badDescriptor else { return }
+            hasLostSync = true
             fault =
                 "the data file could not be synced at startup (\(error)); restart after checking the "
                 + "disk"
@@ -287,6 +294,7 @@ struct Recovery {
                 index = try NeedleIndex(volume: volume, path: paths.index(number))
             }
             builder = IndexBuilder(index: index, data: data, from: nil)
+            if isWritable { UnwrittenPages.rewrite(in: data, from: 0) }
             walk = try walkWholeFile(to: length, into: &builder)
             if walk.end == data.baseSize {
                 // A rebase always writes an appendix. Without it, deleted files would come back.
@@ -390,13 +398,14 @@ struct Recovery {
         for damage in walk.damages { report.damages.append(damage) }
     }
 
-    private func apply(_ info: VolumeInfoFile?, isWritable: Bool, to state: inout Volume.State) {
+    private func apply(_ info: VolumeInfoFile?, to state: inout Volume.State) {
         if let text = info?.replication, !text.isEmpty,
             let replication = try? ReplicaPlacement(parsing: text)
         {
             state.replication = replication
         }
         if let fault { state.restrictions[.fault] = .init(reason: fault) }
+        state.hasLostSync = hasLostSync
         if !isWritable {
             state.restrictions[.unwritable] = .init(
                 reason: "\(paths.data) is not writable for this process")

@@ -368,6 +368,11 @@ struct DirectorySpace: Sendable {
         }
     }
 
+    /// Returns whether a directory's ``WriteProbe`` fails for another reason than a lack of space.
+    func failsWrites(_ number: Int) -> Bool {
+        latest.state.withLock { $0.readings[number].status.failsWrites }
+    }
+
     /// Returns whether periodic checkpoints may run in a directory.
     ///
     /// They pause on a full disk, so as not to use the space freed by releasing the reserve file.

@@ -106,6 +106,10 @@ final class MonitoredFile: DiskFile {
         base.isCached(at: offset, length: length)
     }
 
+    func dropCleanPages(in range: Range<UInt64>) {
+        monitor.measureLong { base.dropCleanPages(in: range) }
+    }
+
     func write(_ bytes: RawSpan, at offset: UInt64) throws(DiskError) {
         noteWrite(UInt64(bytes.byteCount))
         try monitor.measureWrite { () throws(DiskError) in

@@ -11,6 +11,8 @@ struct SlotTable: Sendable {
     private(set) var notOpen: [VolumeID: VolumeStore.Slot] = [:]
     /// The volumes whose slot is `failed` because a deletion could not remove their files.
     private(set) var undeleted: Set<VolumeID> = []
+    /// The volumes whose slot is `failed` because of ``OpeningDamage``; a new slot ends that.
+    var damaged: Set<VolumeID> = []
     /// Why each directory that is out of service has failed.
     private(set) var failures: [Int: String] = [:]
     /// The slots of those directories; their ids are free for copies in other directories.
@@ -31,6 +33,7 @@ struct SlotTable: Sendable {
                 _ = served.withLock(for: id) { exchange(&$0[id], with: volume) }
             }
             undeleted.remove(id)
+            damaged.remove(id)
             if let old = exchange(&all[id], with: newValue) {
                 if notOpen.removeValue(forKey: id) == nil { openIDs.remove(id) }
                 changes.announce(id, in: old.directory)

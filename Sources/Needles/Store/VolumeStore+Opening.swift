@@ -133,8 +133,8 @@ extension VolumeStore {
         var number = places[0]
         let slot: Slot
         var report: [String] = []
+        var isDamaged = false
         do throws(NeedleError) {
-
             if let limit = configuration.volumeLimits.first(where: { count >= $0.existing }) {
                 throw .invalid(limit.refusal(at: count))
             }
@@ -157,6 +157,8 @@ extension VolumeStore {
             }
         } catch {
             slot = .failed(directory: number, name, error.description)
+            isDamaged = OpeningDamage.explains(
+                error, configuration.paths(number, name), on: environment(number).disk)
             let path = configuration.directories[number].path
             report = ["volume \(name.id) in \(path) is not served: \(error)"]
             logger.error("\(report[0])")
@@ -165,8 +167,10 @@ extension VolumeStore {
         let ignored = places.filter { $0 != number }.map {
             DuplicateCopy(directory: $0, name: name)
         }
-        let isClosed = table.state.withLock { state in
+        let isClosed = table.state.withLock { [isDamaged] state in
             state.slots[name.id] = slot
+            // Deleting the replica would delete its duplicates too, which may be intact.
+            if isDamaged, places.count == 1 { state.slots.damaged.insert(name.id) }
             state.unserved[name.id] = nil
             state.unopened.remove(name.id)
             let others = (state.duplicates[name.id] ?? []).filter { $0.name != name } + ignored
@@ -343,7 +347,7 @@ extension Volume {
     @discardableResult
     func checkpointIfStale() -> Bool {
         let (due, isIdle, isQueued) = state.withLock { state in
-            guard !state.checkpointQueued, !state.isClosed else {
+            guard !state.checkpointQueued, !state.isClosed, !state.hasLostSync else {
                 return (false, false, state.checkpointQueued)
             }
             guard state.needsCheckpoint else {

@@ -58,7 +58,10 @@ extension VolumeStore {
         let syncFeed = table.makeFeed(directory: number)
         let checkpointFeed = table.makeFeed(directory: number)
         let censusFeed = table.makeFeed(directory: number)
+        let faultFeed = table.makeFeed(directory: number)
         let census = CensusQueue()
+        // These volumes refuse changes because of a failed append.
+        var faulted: Set<VolumeID> = []
         // These volumes may need a checkpoint, or may have preallocated space to trim.
         var unsettled: Set<VolumeID> = []
         while true {
@@ -79,6 +82,10 @@ extension VolumeStore {
                 space.probeWrites(number, logger: logger)
                 space.measure(number)
                 space.restoreReserve(number)
+                if !space.failsWrites(number) {
+                    let volumes = table.volumes(faulted.union(faultFeed.take()), in: number)
+                    faulted = Set(volumes.filter(FailedAppend.tick).map(\.id))
+                }
                 census.add(table.volumes(censusFeed.take(), in: number))
             }
             sinceCheckpoint += pause

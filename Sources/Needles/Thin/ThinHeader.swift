@@ -5,7 +5,7 @@ import Platform
 /// The beginning of a thin replica's data file, which the table and the appendix follow.
 struct ThinHeader: Equatable {
     /// The first byte of the file, which makes programs without thin replicas refuse it.
-    private static let version: UInt8 = 0x83
+    static let version: UInt8 = 0x83
     /// Follows the superblock, and identifies the file even if its first byte is damaged.
     ///
     /// No full replica has these bytes, because they would be a record with a negative size.

@@ -475,24 +475,19 @@ struct CommitBatch: ~Copyable {
         }
     }
 
-    /// Rolls back a failed write by truncating the file to the start of the batch.
+    /// Rolls back a failed write or sync by truncating the file to the start of the batch.
     @discardableResult
-    private mutating func fail(_ error: DiskError) -> NeedleError {
+    private mutating func fail(_ error: DiskError, isInSync: Bool = false) -> NeedleError {
+        var cause = FailedAppend.Failure(error: error, isInSync: isInSync)
         let reason = NeedleError(error)
         failure = reason
-        data.preallocation.forget()
-        do throws(DiskError) {
-            try data.file.truncate(to: start)
-            // Without a sync, a power failure could mix the truncated bytes into the next batch.
-            try data.file.sync()
+        do throws(FailedAppend.Failure) {
+            try FailedAppend.cut(data, to: start, rewritesLastBlock: false)
+            if error.isNoSpace, !isInSync { return reason }
         } catch {
-            volume.becomeReadOnly(
-                "a failed write could not be rolled back (\(error)); restart after checking the disk"
-            )
+            if error.isInSync, !isInSync { cause = error }
         }
-        if !error.isNoSpace {
-            volume.becomeReadOnly("writing failed (\(error)); restart after checking the disk")
-        }
+        volume.noteFailure(cause, ofAppendAt: start)
         return reason
     }
 
@@ -512,9 +507,8 @@ struct CommitBatch: ~Copyable {
                     try data.file.sync()
                 }
             } catch {
-                // Never retry a failed sync: the kernel may have dropped the dirty pages.
-                failure = NeedleError(error)
-                volume.becomeReadOnly("fsync failed (\(error)); restart after checking the disk")
+                // A second sync cannot save the batch, because the kernel may have dropped its pages.
+                fail(error, isInSync: true)
             }
         }
         if failure == nil, isChanged { publish() }

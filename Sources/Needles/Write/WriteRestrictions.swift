@@ -6,7 +6,7 @@ import Model
 struct WriteRestrictions: Sendable {
     /// The causes of a restriction, in order of reporting priority.
     enum Cause: Sendable, CaseIterable {
-        /// The disk failed: nothing may be written until the volume is opened again.
+        /// The disk failed: nothing may be written until a ``FailedAppend`` is undone, or the volume is reopened.
         case fault
         /// The volume is being deleted or replaced.
         case removal

@@ -32,6 +32,8 @@ public protocol DiskFile: AnyObject, Sendable {
     var systemDescriptor: CInt? { get }
     /// Returns whether the whole range is known to be in the page cache.
     func isCached(at offset: UInt64, length: UInt64) -> Bool
+    /// Asks the system to drop the cached pages of a range that it believes to be on the disk.
+    func dropCleanPages(in range: Range<UInt64>)
     /// Returns once everything written so far is on stable storage, the length included.
     func sync() throws(DiskError)
     /// Truncates the file.
@@ -92,6 +94,9 @@ extension DiskFile {
 
     /// Returns `false` by default.
     public func isCached(at offset: UInt64, length: UInt64) -> Bool { false }
+
+    /// Does nothing by default.
+    public func dropCleanPages(in range: Range<UInt64>) {}
 }
 
 /// The file system interface through which the engine accesses all data files.

@@ -125,6 +125,11 @@ final class PosixFile: DiskFile {
         weed_is_cached(descriptor, off_t(offset), off_t(length)) != 0
     }
 
+    func dropCleanPages(in range: Range<UInt64>) {
+        _ = posix_fadvise(
+            descriptor, off_t(range.lowerBound), off_t(range.count), POSIX_FADV_DONTNEED)
+    }
+
     func sync() throws(DiskError) {
         guard retrying({ fdatasync(descriptor) }) == 0 else { throw failure("fdatasync") }
     }

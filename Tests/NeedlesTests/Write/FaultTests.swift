@@ -88,7 +88,7 @@ import Testing
         withExtendedLifetime(bench) {}
     }
 
-    @Test func aFailedSyncEndsWritingUntilTheNextOpening() throws {
+    @Test func aFailedSyncEndsWritingUntilItIsUndone() throws {
         let (disk, bench, volume) = try make()
         volume.setReadOnly("an operator says so")
         disk.fail(.sync, ".dat", code: EIO)
@@ -117,6 +117,52 @@ import Testing
         #expect(volume.info.readOnlyReason?.hasPrefix("writing failed (write") == true)
         try check(volume)
         disk.heal()
+        volume.close()
+        withExtendedLifetime(bench) {}
+    }
+
+    @Test(arguments: [[DiskCall.write], [.sync], [.sync, .truncate]], [EIO, ENOSPC])
+    func aDiskThatWorksAgainTakesWritesAgain(_ calls: [DiskCall], _ code: CInt) throws {
+        let (disk, bench, volume) = try make()
+        let size = volume.info.size
+        disk.fail { call, path in calls.contains(call) && path.hasSuffix(".dat") ? code : nil }
+        #expect(throws: NeedleError.self) { try volume.drop(1) }
+        func pass(seconds: Int) throws {
+            for _ in 0..<seconds {
+                FailedAppend.tick(volume)
+                try volume.settle()
+            }
+        }
+        try pass(seconds: 7)
+        #expect(throws: NeedleError.self) { try volume.put(50, [1]) }
+        disk.heal()
+        try pass(seconds: 16)
+        #expect(!volume.info.isReadOnly)
+        #expect(try PosixDisk().open(bench.paths.data, .read).length() == size)
+        try volume.put(50, [2])
+        volume.abandonWithoutClosing()
+        let (again, report) = try bench.open()
+        #expect(report.damages.isEmpty)
+        try check(again)
+        #expect(try again.get(50) == [2])
+        again.close()
+    }
+
+    @Test func aFileThatKeepsFailingIsTriedLessAndLessOften() throws {
+        let (disk, bench, volume) = try make()
+        var pauses: [Int] = []
+        for _ in 0..<4 {
+            disk.fail(.sync, ".dat", code: EIO)
+            #expect(throws: NeedleError.self) { try volume.put(50, [1]) }
+            disk.heal()
+            var seconds = 0
+            while FailedAppend.tick(volume) {
+                try volume.settle()
+                seconds += 1
+            }
+            pauses.append(seconds)
+        }
+        #expect(pauses == [1, 2, 4, 8])
         volume.close()
         withExtendedLifetime(bench) {}
     }
@@ -185,7 +231,11 @@ import Testing
         #expect(volume.info.readOnlyReason?.hasPrefix("fsync failed") == true)
         #expect(try volume.get(1) == [1])
         disk.heal()
+        // A second sync would succeed without writing the pages that the first one has dropped.
+        #expect(throws: NeedleError.self) { try volume.checkpoint() }
+        #expect(!FailedAppend.tick(volume))
         volume.close()
+        #expect(volume.state.withLock { $0.watermark } == mark)
     }
 
     @Test(arguments: [

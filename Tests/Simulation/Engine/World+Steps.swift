@@ -52,7 +52,8 @@ extension World {
             } catch let violation as Violation {
                 throw violation
             } catch is DiskFailed {
-                powerCut()
+                // A restart of the process alone finds the unwritten pages in the cache.
+                if chance(50) { kill() } else { powerCut() }
                 try recover(afterCut: true)
                 continue
             } catch {
@@ -188,19 +189,27 @@ extension World {
         try checkEverything(afterCut: false)
     }
 
-    /// The disk refuses a sync: nothing of the batch is acknowledged, and nothing more is taken
-    /// until the power was cut; nobody knows what reached the disk.
+    /// The disk refuses a sync, and perhaps the rollback too.
+    ///
+    /// Nothing of the batch is acknowledged. Nothing more is taken until the append is undone,
+    /// which needs `-sync=always`, or until a restart.
     private func failSync() throws {
-        guard let volume = open, mode == .always else { return }
-        disk.state.withLock { $0.failNextSync = EIO }
-        let step = Step.write(NeedleKey(pick(1...11)), version(), spooled: false, forced: false)
-        guard !oracle.rotten.contains(step.key) else {
-            disk.state.withLock { $0.failNextSync = nil }
-            return
+        guard let volume = open else { return }
+        let step = Step.write(NeedleKey(pick(1...11)), version(), spooled: false, forced: true)
+        guard !oracle.rotten.contains(step.key) else { return }
+        let outage: SimulatedDisk.Outage? = chance(60) ? .writes : nil
+        disk.state.withLock { state in
+            state.failNextSync = EIO
+            state.outageAfterFailedSync = outage
         }
         let responses = try during(.batch) { try submit([step], to: volume) }
-        let failed = disk.state.withLock { $0.failNextSync == nil }
-        disk.state.withLock { $0.failNextSync = nil }
+        // An attempt on the failing disk must not lift the fault.
+        if outage != nil { FailedAppend.tick(volume) }
+        let failed = disk.state.withLock { state in
+            state.outage = nil
+            state.outageAfterFailedSync = nil
+            return state.failNextSync.take() == nil
+        }
         try settle([step], responses, isFull: true)
         if disk.isCut { throw DiskError(call: "batch", path: "", code: ENXIO) }
         guard failed, case .failure? = responses[0] else { return }
@@ -213,10 +222,23 @@ extension World {
                 }
             }
         }
-        throw DiskFailed()
+        // The sync that removes a torn end is no part of an append.
+        guard volume.state.withLock({ $0.failedAppend?.isPending == true }), chance(50) else {
+            disk.cut(after: nil)
+            try? volume.checkpoint()
+            throw DiskFailed()
+        }
+        guard mode == .always else { throw Violation("a lost sync can be undone") }
+        for _ in 0..<100 where !disk.isCut { FailedAppend.tick(volume) }
+        if disk.isCut { throw DiskError(call: "undo", path: "", code: ENXIO) }
+        guard volume.state.withLock({ !$0.restrictions.isFaulted }) else {
+            throw Violation("the volume stays read-only on a disk that works")
+        }
+        // The failed change can no longer take effect.
+        oracle.settleAll()
     }
 
-    /// Ends a cycle with a power cut.
+    /// Ends a cycle with a restart or a power cut.
     private struct DiskFailed: Error {}
 
     func version() -> Version {

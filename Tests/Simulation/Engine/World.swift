@@ -26,6 +26,8 @@ enum Mutant: String, CaseIterable, Sendable {
     case cutTooLow
     /// What a killed process left unsynced is taken as durable.
     case noSyncAtOpen
+    /// What a failed sync left in the cache is taken as durable after a restart.
+    case cacheTrustedAtOpen
     /// The library's calls return before their sync.
     case batchNotSynced, conditionalPutNotSynced, streamNotSynced, explicitSyncSkipped
 
@@ -190,6 +192,8 @@ final class World {
             disk.lie.withLock { $0 = { kind, path in kind == .truncateFurther } }
         case .noSyncAtOpen:
             disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == .recovery } }
+        case .cacheTrustedAtOpen:
+            disk.lie.withLock { $0 = { kind, _ in kind == .eviction } }
         case .batchNotSynced, .conditionalPutNotSynced, .streamNotSynced, .explicitSyncSkipped:
             let faulty = mutant?.libraryPhase
             disk.lie.withLock { $0 = { kind, _ in kind == .sync && phase.value == faulty } }

@@ -54,6 +54,8 @@ final class SimulatedDisk: Disk {
         var lastOperation = ""
         var failNextWrite: CInt?
         var failNextSync: CInt?
+        /// The outage that begins with the failure of ``failNextSync``.
+        var outageAfterFailedSync: Outage?
         /// No file can grow.
         var isFull = false
         var outage: Outage?
@@ -68,10 +70,10 @@ final class SimulatedDisk: Disk {
     }
 
     /// How the whole device fails.
-    enum Outage: CaseIterable { case reads, allCalls, gone }
+    enum Outage: CaseIterable { case reads, writes, allCalls, gone }
 
     /// Operations that claim success and do nothing: a planted bug.
-    enum Lie: Sendable { case sync, syncDirectory, truncateFurther }
+    enum Lie: Sendable { case sync, syncDirectory, truncateFurther, eviction }
 
     let state = Mutex(State())
     /// Called once when the power is cut, before the failing call returns.
@@ -120,7 +122,8 @@ final class SimulatedDisk: Disk {
     }
 
     func checkOutage(_ call: String, _ path: String, isRead: Bool = false) throws(DiskError) {
-        guard let outage = state.withLock({ $0.outage }), isRead || outage != .reads else { return }
+        guard let outage = state.withLock({ $0.outage }), outage != (isRead ? .writes : .reads)
+        else { return }
         throw DiskError(call: call, path: path, code: outage == .gone ? ENODEV : EIO)
     }
 
@@ -142,7 +145,7 @@ final class SimulatedDisk: Disk {
     }
 
     func open(_ path: String, _ mode: OpenMode) throws(DiskError) -> any DiskFile {
-        try checkOutage("open", path)
+        if state.withLock({ $0.outage }) != .writes { try checkOutage("open", path) }
         let known = state.withLock { $0.names[path] }
         switch mode {
         case .read, .readWrite:

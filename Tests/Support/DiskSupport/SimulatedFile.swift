@@ -13,8 +13,22 @@ final class Inode: Sendable {
         var content: [UInt8] = []
         var durable: [UInt8] = []
         var changes: [Change] = []
-        /// A sync failed: nobody knows what was written, and no later sync brings it.
-        var isPoisoned = false
+        /// The sectors that a failed sync has left unwritten.
+        ///
+        /// As in Linux, they stay readable from the cache, and only a new write brings one to the disk.
+        var dropped: Set<Int> = []
+
+        /// The content without what only the cache has of the dropped sectors.
+        var written: [UInt8] {
+            var image = content
+            for sector in dropped {
+                let start = sector * SimulatedDisk.sector
+                for place in start..<max(start, min(start + SimulatedDisk.sector, image.count)) {
+                    image[place] = place < durable.count ? durable[place] : 0
+                }
+            }
+            return image
+        }
     }
 
     private let state: Mutex<State>
@@ -33,6 +47,9 @@ final class Inode: Sendable {
         state.withLock { state in
             Inode.put(bytes[...], at: Int(offset), into: &state.content)
             state.changes.append(.write(offset, bytes))
+            if !state.dropped.isEmpty {
+                state.dropped.subtract(Inode.sectors(at: offset, count: bytes.count))
+            }
         }
     }
 
@@ -45,8 +62,7 @@ final class Inode: Sendable {
 
     func sync() {
         state.withLock { state in
-            guard !state.isPoisoned else { return }
-            state.durable = state.content
+            state.durable = state.written
             state.changes = []
         }
     }
@@ -59,7 +75,29 @@ final class Inode: Sendable {
         }
     }
 
-    func poison() { state.withLock { $0.isPoisoned = true } }
+    /// A sync fails, and gives up the writes that it should have made durable.
+    func dropWrites() {
+        state.withLock { state in
+            for case .write(let offset, let bytes) in state.changes {
+                state.dropped.formUnion(Inode.sectors(at: offset, count: bytes.count))
+            }
+        }
+    }
+
+    /// The cache forgets the sectors that it had kept of a failed sync.
+    func evict(_ range: Range<UInt64>) {
+        state.withLock { state in
+            let kept = state.dropped.filter { !range.contains(UInt64($0 * SimulatedDisk.sector)) }
+            guard kept != state.dropped else { return }
+            state.dropped.subtract(kept)
+            state.content = state.written
+            state.dropped = kept
+        }
+    }
+
+    private static func sectors(at offset: UInt64, count: Int) -> ClosedRange<Int> {
+        Int(offset) / SimulatedDisk.sector...(Int(offset) + count - 1) / SimulatedDisk.sector
+    }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Int {
         state.withLock { state in
@@ -223,6 +261,12 @@ final class SimulatedFile: DiskFile {
     }
 
     func sync() throws(DiskError) {
+        do {
+            try disk.checkOutage("fdatasync", path)
+        } catch {
+            inode.dropWrites()
+            throw error
+        }
         if try disk.begin("fdatasync", path, UInt64(inode.length)) {
             throw disk.strike("fdatasync", path)
         }
@@ -233,10 +277,15 @@ final class SimulatedFile: DiskFile {
             return state.failNextSync
         }
         if let fault {
-            inode.poison()
+            inode.dropWrites()
+            disk.state.withLock { $0.outage = $0.outage ?? $0.outageAfterFailedSync.take() }
             throw DiskError(call: "fdatasync", path: path, code: fault)
         }
         if !disk.lies(.sync, path) { inode.sync() }
+    }
+
+    func dropCleanPages(in range: Range<UInt64>) {
+        if !disk.lies(.eviction, path) { inode.evict(range) }
     }
 
     func truncate(to length: UInt64) throws(DiskError) {
