@@ -28,7 +28,8 @@ extension OmittedVolume {
         } catch {
             throw ClientFailure(thrown: error)
         }
-        return distinct(found)
+        // The shards beside a thin replica's lost data file must not hide that loss.
+        return distinct(found.filter { !$0.isInShards } + found.filter(\.isInShards))
     }
 
     /// Returns the omitted volume that a file is part of: one that exists only as shards, is in
@@ -54,9 +55,11 @@ extension OmittedVolume {
         }
         let volume = VolumeOnDisk(directory: directory, indexDirectory: indexDirectory, name: name)
         guard volume.hasLostDataFile else { return nil }
-        return OmittedVolume(
+        var lost = OmittedVolume(
             name,
             reason: "\(name).dat is missing, although the volume's other files exist; "
                 + "restore it, or remove \(file) if the volume is not needed here")
+        lost.hasLostDataFile = true
+        return lost
     }
 }

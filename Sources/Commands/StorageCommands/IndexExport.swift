@@ -68,6 +68,7 @@ struct IndexExport: Previewable {
     private func volumes() throws(CommandFailure) -> [VolumeOnDisk] {
         // Tiered volumes and SeaweedFS's shards keep the indexes that SeaweedFS wrote.
         let volumes = try selection.dataFiles()
+        Omissions.note(try selection.omittedVolumes().filter(\.hasLostDataFile).omission)
         guard !isAll else { return volumes }
         guard !volumes.isEmpty else {
             throw CommandFailure(

@@ -1,5 +1,5 @@
 import Glibc
-package import Model
+import Model
 import Platform
 
 /// The paths of a volume's files.
@@ -137,15 +137,5 @@ struct VolumePaths: Sendable, Equatable {
     private func removeEnvironment(_ path: String) {
         unsafe unlink(path)
         unsafe unlink(path + "-lock")
-    }
-}
-
-extension VolumeName {
-    /// Parses the name of a `.torn-*` or `.displaced-*` file, and returns `nil` for any other.
-    package init?(savedRecords file: String) {
-        guard let dot = file.lastIndex(of: "."),
-            file[dot...].hasPrefix(".torn-") || file[dot...].hasPrefix(".displaced-")
-        else { return nil }
-        self.init(baseName: String(file[..<dot]))
     }
 }

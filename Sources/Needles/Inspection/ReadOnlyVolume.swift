@@ -56,14 +56,16 @@ package struct ReadOnlyVolume {
         try self.init(paths, on: ReadOnlyDisk(base: PosixDisk()))
     }
 
-    /// Opens a volume from an open data file and an open `.idx` file (`rows`).
+    /// Opens a volume from an open data file and an open `.idx` file (`rows`), if it has one.
     ///
     /// The files need not have a path on disk.
-    package init(_ name: VolumeName, data: any DiskFile, rows: any DiskFile) throws(NeedleError) {
+    package init(_ name: VolumeName, data: any DiskFile, rows: (any DiskFile)?) throws(NeedleError)
+    {
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
         let paths = VolumePaths(directory: scratch.path, indexDirectory: scratch.path, name: name)
-        let files = [paths.data: data, paths.legacyIndex: rows]
+        var files = [paths.data: data]
+        files[paths.legacyIndex] = rows
         try self.init(paths, on: ReadOnlyDisk(base: PosixDisk(), openFiles: files))
     }
 

@@ -7,6 +7,8 @@ package struct VolumeOnDisk {
     package let directory: String
     package let indexDirectory: String?
     package let name: VolumeName
+    /// The `.displaced-*` file that takes the place of the data file, if any.
+    private var savedRecords: String?
 
     package init(directory: String, indexDirectory: String?, name: VolumeName) {
         self.directory = directory
@@ -14,7 +16,15 @@ package struct VolumeOnDisk {
         self.name = name
     }
 
-    package var dataPath: String { "\(directory)/\(name).dat" }
+    /// Describes the records in a `.displaced-*` file; returns `nil` for a path with another name.
+    package init?(displacedRecords path: String) {
+        guard let name = PathText.components(path).last.flatMap(VolumeName.init(displacedRecords:))
+        else { return nil }
+        self.init(directory: "", indexDirectory: nil, name: name)
+        savedRecords = path
+    }
+
+    package var dataPath: String { savedRecords ?? "\(directory)/\(name).dat" }
 
     /// Whether the volume's settings and index exist without its data file.
     package var hasLostDataFile: Bool {
@@ -37,6 +47,11 @@ package struct VolumeOnDisk {
 
     /// Opens a read-only view with the contents that a server would recover.
     package func openReadOnly() throws(NeedleError) -> ReadOnlyVolume {
-        try ReadOnlyVolume(directory: directory, indexDirectory: indexDirectory, name: name)
+        if let savedRecords {
+            let file = try disk { () throws(DiskError) in try PosixDisk().open(savedRecords, .read)
+            }
+            return try ReadOnlyVolume(name, data: file, rows: nil)
+        }
+        return try ReadOnlyVolume(directory: directory, indexDirectory: indexDirectory, name: name)
     }
 }

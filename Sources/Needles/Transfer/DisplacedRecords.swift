@@ -5,8 +5,8 @@ import Locks
 
 /// Backs up records before they are overwritten or deleted to make a replica match the others.
 ///
-/// The backup is a valid data file next to the volume, so an operator can recover the content by
-/// serving it. It is never removed automatically, not even when the volume is deleted.
+/// The backup is a valid data file next to the volume, so an operator can export the
+/// content. It is never removed automatically, not even when the volume is deleted.
 package final class DisplacedRecords: Sendable {
     private typealias Target = (file: (any DiskFile)?, end: UInt64)
 
@@ -67,12 +67,20 @@ package final class DisplacedRecords: Sendable {
         let file = try environment.disk.open(path, .createOrTruncate)
         try unsafe file.write(bytes.span.bytes, at: 0)
         try environment.disk.syncDirectory(volume.paths.directory)
+        volume.hasNewDisplacedRecords.store(true, ordering: .releasing)
+        volume.changeSignal.raise()
         environment.logger.warning(
             """
             volume \(volume.id): files that differ from those of other replicas are saved to \(path) \
-            before they are replaced or deleted; to read them, copy it to an empty directory as \
-            \(volume.paths.name).dat and run weed server there
+            before they are replaced or deleted; to list them: weed export -saved=\(path.shellWord)
             """)
         return file
+    }
+}
+
+extension Volume {
+    /// Returns whether ``DisplacedRecords`` has created a file since the last call.
+    package func takeNewDisplacedRecords() -> Bool {
+        hasNewDisplacedRecords.exchange(false, ordering: .acquiring)
     }
 }

@@ -38,13 +38,14 @@ final class RemovedDataFiles: Sendable {
         let mayHaveChanged = removed?.contains {
             $0.hasSuffix(".dat") || VolumeName(savedRecords: $0) != nil
         }
-        if mayHaveChanged != false,
+        let volumes = store.volumes(suspects.union(feed.take()), inDirectory: number)
+        let displacing = volumes.count { $0.takeNewDisplacedRecords() }
+        if mayHaveChanged != false || displacing > 0,
             service.savedRecords.update(settings.directories[number].path, on: settings.disk)
         {
             service.reportSoon()
         }
-        return store.volumes(suspects.union(feed.take()), inDirectory: number).compactMap {
-            volume in
+        return volumes.compactMap { volume in
             service.replicas.claim(volume)
             let name = VolumeName(collection: volume.collection, id: volume.id)
             // Check the store again to rule out a volume that was deleted or moved meanwhile.

@@ -4,11 +4,11 @@ import Platform
 import ReplicaControl
 import Locks
 
-/// Lists the `.torn-*` and `.displaced-*` files whose replica is no longer in their directory.
+/// Lists the `.displaced-*` files, and the `.torn-*` files whose replica is no longer in their directory.
 ///
 /// Such files hold records that were set aside after a crash or by a merge. They may have the only
-/// version of a file, so they are never deleted automatically. The leader reports those whose
-/// volume is gone altogether, because deleted content would otherwise stay on disk unnoticed.
+/// version of a file, so they are never deleted automatically. The leader reports what merges
+/// have set aside, and the files of deleted volumes, whose content would otherwise stay unnoticed.
 final class SavedRecords: Sendable {
     /// The files, by directory.
     private let found = Mutex<[String: [(path: String, volume: VolumeID)]]>([:])
@@ -25,9 +25,9 @@ final class SavedRecords: Sendable {
     func update(_ directory: String, on disk: any Disk) -> Bool {
         guard let names = try? Set(disk.list(directory)) else { return false }
         let files = names.compactMap { file -> (path: String, volume: VolumeID)? in
-            guard let name = VolumeName(savedRecords: file), !names.contains("\(name).dat") else {
-                return nil
-            }
+            guard let name = VolumeName(savedRecords: file),
+                !names.contains("\(name).dat") || VolumeName(displacedRecords: file) != nil
+            else { return nil }
             return ("\(directory)/\(file)", name.id)
         }.sorted { $0.path < $1.path }
         let old = found.withLock { $0.updateValue(files, forKey: directory) } ?? []

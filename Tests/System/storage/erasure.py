@@ -376,6 +376,10 @@ def offline(cluster: Cluster, files: Files, _: argparse.Namespace) -> None:
     shutil.copy(server.shards()[0], only_shards)
     for words, result in (([place[0]], "revision: 1"), ([place[0], "-dryRun"], "would keep"), ([f"-dir={only_shards}"], "no matching")):
         check(result in cluster.offline("compact", *words, says="skipped the erasure-coded"), f"compact {words} does not say {result}")
+    (data := server.directory / f"cold_{volume}.dat").rename(aside := cluster.base / "aside")
+    for words in ["compact"], ["index", "export"]:
+        cluster.offline(*words, place[0], code=1, says=f"cold_{volume}.dat is missing")
+    aside.rename(data)
     cluster.join(server)
     cluster.settle(6)
     cluster.offline("compare", server.address, cluster.servers[0].address, says="identical")

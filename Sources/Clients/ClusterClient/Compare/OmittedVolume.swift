@@ -15,6 +15,8 @@ package struct OmittedVolume: Sendable, CustomStringConvertible {
     package let reason: String
     /// Whether the files are shards, so that the cluster may still serve the volume.
     package private(set) var isInShards = false
+    /// Whether the volume's other files exist without its data file; only a directory's entry says so.
+    package var hasLostDataFile = false
     /// The directory, or the server's `host:port`.
     package var place = ""
 

@@ -40,6 +40,7 @@ struct ExportCommand: Previewable {
     let buckets: StorageCommandSet.BucketOpener
     let masters: MasterList?
     let node: PeerAddress?
+    let saved: String?
     let output: String
     let nameFormat: String
     let gzip: Gzip?
@@ -58,6 +59,10 @@ struct ExportCommand: Previewable {
                 "Read from the cluster of these masters instead of from -dir.")
         }
         node = flags.node("node", "With -master, read the replicas on this volume server.")
+        saved = flags.local {
+            $0.path(
+                "saved", "Read this .displaced-* file, in which a merge has set versions aside.")
+        }
         output = flags.local {
             $0.path(
                 "o", default: "",
@@ -119,7 +124,15 @@ struct ExportCommand: Previewable {
                 "-o=\(output) must end in .tar, or in / for a new directory, or be '-' or 'json'")
         }
         if case .tar = target, output != "-" { try OutputPath.check(output, flag: "o") }
-        try selection.check(needsTarget: masters == nil)
+        try selection.check(needsTarget: masters == nil && saved == nil)
+        if let saved {
+            guard VolumeOnDisk(displacedRecords: saved) != nil else {
+                throw UsageError("-saved=\(saved) is not named like 3.displaced-<time>")
+            }
+            guard masters == nil, selection.ids.isEmpty, selection.givenCollection == nil,
+                try selectedObjects() == nil
+            else { throw UsageError("-saved takes no -master, -collection, -bucket or volume id") }
+        }
         guard try selectedObjects() != nil else { return }
         guard selection.ids.isEmpty, selection.givenCollection == nil, node == nil, gzip == nil,
             nameFormat == NameFormat.standard, !includesDeleted, !skipsChunks
@@ -212,6 +225,9 @@ struct ExportCommand: Previewable {
     }
 
     private func openSource() throws -> any ExportSource {
+        if let records = saved.flatMap(VolumeOnDisk.init(displacedRecords:)) {
+            return DirectorySource([records], locate: locate)
+        }
         let scope = VolumeScope(
             ids: selection.ids, givenCollection: selection.givenCollection)
         let source: any ExportSource =
