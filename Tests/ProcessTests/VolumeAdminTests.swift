@@ -76,19 +76,24 @@ extension BlackBox {
             #expect(verify.output.contains(try cluster.server(1)))
         }
 
-        @Test("status names the saved records of deleted volumes until they are removed")
+        @Test("status names saved records until they are removed")
         func savedRecords() throws {
             let cluster = try AdminCluster(servers: 1)
             for name in ["gone", "kept"] {
                 try cluster.succeed("volume grow -count=1 -collection=\(name)")
             }
-            let paths = ["gone_1.displaced-7", "gone_1.torn-8-9", "kept_2.displaced-7"].map {
+            let paths = [
+                "gone_1.displaced-7", "gone_1.torn-8-9", "kept_2.displaced-7", "kept_2.torn-8-9",
+            ].map {
                 "\(cluster.directory(0))/\($0)"
             }
             for path in paths { try Data().write(to: URL(filePath: path)) }
             try cluster.succeed("collection delete -yes gone")
             try cluster.waitUntil("named", "status") { status in
-                status.code == 0 && paths.map { status.output.contains($0) } == [true, true, false]
+                status.code == 0
+                    && paths.map { status.output.contains($0) } == [true, true, true, false]
+                    && status.output.contains("2 files still hold records of deleted volumes")
+                    && status.output.contains("1 file holds versions that were set aside")
             }
             for path in paths { try FileManager.default.removeItem(atPath: path) }
             try cluster.waitUntil("forgotten", "status") { !$0.output.contains("gone_1") }

@@ -163,7 +163,11 @@ package struct ServerNode: ProtocolPeer {
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
         if let reported = heartbeat.condition {
-            if reported.peerFailures != condition.peerFailures { areFactsStale = true }
+            if reported.peerFailures != condition.peerFailures
+                || reported.damagedVolumes != condition.damagedVolumes
+            {
+                areFactsStale = true
+            }
             condition = reported
         }
         if let count = heartbeat.listedCount {
@@ -224,7 +228,7 @@ package struct ServerNode: ProtocolPeer {
             isSilent: isSilent, peerFailures: condition.peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
                 rooms[$0]?.isNearlyFull == true ? $1 : nil
-            }, hasObjectStore: hasObjectStore)
+            }, hasObjectStore: hasObjectStore, damagedVolumes: condition.damagedVolumes)
     }
 
     // MARK: Slots

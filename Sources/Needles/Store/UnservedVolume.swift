@@ -108,7 +108,9 @@ extension VolumeStore {
                 volumes: $0.map(\.id).listed(UnservedVolume.maximumListedVolumes))
         }
         var problems = [DirectoryProblem](.unsupported, unsupported)
-        let (slots, undeleted) = table.state.withLock { ($0.slots.notOpen, $0.slots.undeleted) }
+        let (slots, undeleted, damaged) = table.state.withLock {
+            ($0.slots.notOpen, $0.slots.undeleted, $0.slots.damaged)
+        }
         // The first pass reports the failed volumes that could not be opened. The second reports
         // those that were deleted, but whose files could not be removed.
         for kind in [DirectoryProblem.Kind.unopenable, .undeleted] {
@@ -124,7 +126,9 @@ extension VolumeStore {
                 problems.append(
                     DirectoryProblem(
                         kind, in: configuration.directories[directory].path, text,
-                        volumes: kind == .undeleted ? volumes.map(\.id) : []))
+                        volumes: volumes.map(\.id).filter {
+                            kind == .undeleted || damaged.contains($0)
+                        }))
             }
         }
         return problems

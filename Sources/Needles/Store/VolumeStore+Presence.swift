@@ -4,7 +4,7 @@ import Locks
 /// The state of a volume that has files in a store.
 package enum VolumePresence: Sendable {
     case open(Volume)
-    /// The volume is being opened, created, received or closed.
+    /// The volume is being opened, created, received, closed or deleted.
     case opening
     case unmounted
     /// The volume's files cannot be used.
@@ -12,14 +12,16 @@ package enum VolumePresence: Sendable {
 }
 
 extension VolumeStore {
-    /// Returns the state of a volume, or `nil` if it is unknown or being deleted.
+    /// Returns the state of a volume, or `nil` if it is unknown.
+    ///
+    /// A volume counts until its files are gone. Otherwise the leader would take it for deleted, and
+    /// report what a crash leaves of it as a foreign replica.
     package func presence(of id: VolumeID) -> VolumePresence? {
         switch table.slot(id) {
         case .open(let volume)?: .open(volume)
-        case .opening?, .failed(_, _, VolumeStore.receivingReason)?: .opening
+        case .opening?, .deleting?, .failed(_, _, VolumeStore.receivingReason)?: .opening
         case .failed?: .failed
         case .unmounted?: .unmounted
-        case .deleting?: nil
         case nil: unservedVolume(id) == nil ? nil : .failed
         }
     }

@@ -31,7 +31,7 @@ package struct DirectoryProblem: Sendable, Equatable {
     /// The path of the directory.
     package let directory: String
     package let text: String
-    /// The affected volumes, which are listed only for ``Kind/undeleted``.
+    /// All affected volumes for ``Kind/undeleted``, and the damaged ones for ``Kind/unopenable``.
     package let volumes: [VolumeID]
 
     package init(_ kind: Kind, in directory: String, _ text: String, volumes: [VolumeID] = []) {

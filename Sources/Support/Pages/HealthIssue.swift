@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// A health issue or ongoing operation that is reported to operators.
 public struct HealthIssue: Sendable, Hashable {
@@ -94,6 +94,17 @@ public struct HealthIssue: Sendable, Hashable {
             <li class="\((isProminent ? .attention : effect).rawValue)"><h2>\(title)</h2>\(since ?? "")
             \(why.isEmpty ? "" : "<ul>\(why)</ul>" as HTML)<p class="remedy">\(HTML(commands: remedy))</p></li>
             """
+    }
+}
+
+extension HealthIssue {
+    /// Returns a sentence about the buckets whose names are in read-only volumes of these kinds, if any.
+    package static func effectOnBuckets(ofReadOnly kinds: [CollectionKind]) -> String {
+        let buckets = Set(kinds.compactMap(\.bucketOfNames).map { "\($0)" }).sorted()
+        guard !buckets.isEmpty else { return "" }
+        return
+            " But puts and deletes in bucket \(buckets.listed(8)) fail, unless two other replicas "
+            + "of its names take them."
     }
 }
 

@@ -99,7 +99,7 @@ struct ClientRead: Sendable {
         } catch  where error.isBaseUnreachable {
             world.coverage.count("reads without a base")
             return nil
-        } catch  where server.outage.isFailing {
+        } catch  where server.outage.isUnreadable {
             return nil
         } catch {
             world.coverage.count("reads of damaged files")

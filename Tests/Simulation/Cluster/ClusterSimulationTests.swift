@@ -122,7 +122,10 @@ import Testing
         #expect(Self.runChosen(count: 20, .unattended).1.failures.map(\.seed) == [])
     }
 
-    @Test(arguments: [Plant.lostResumption, .lostReplacement, .hiddenReadOnly, .unplannedWork])
+    @Test(arguments: [
+        Plant.lostResumption, .lostReplacement, .hiddenReadOnly, .unplannedWork, .earlyVacuum,
+        .unopenableDamage,
+    ])
     func unattendedClustersCatchPlantedBugs(_ plant: Plant) throws {
         try Self.requireCatch(of: plant, .unattended)
     }

@@ -17,7 +17,6 @@ final class DiskOutage {
     private unowned let server: Server
     private let health = DirectoryHealth()
     private var failingTicks = 0
-    private(set) var hasOccurred = false
 
     init(of server: Server) { self.server = server }
 
@@ -25,12 +24,10 @@ final class DiskOutage {
     var isFailing: Bool { disk.state.withLock { $0.outage != nil } }
     var isNoticed: Bool { health.hasFailed }
     /// Whether the server has had time to notice that its disk cannot be read.
-    var isOverdue: Bool { isFailing && failingTicks > Self.noticeLimit }
+    var isOverdue: Bool { isUnreadable && failingTicks > Self.noticeLimit }
+    var isUnreadable: Bool { disk.state.withLock { ($0.outage ?? .writes) != .writes } }
 
-    func begin(_ kind: SimulatedDisk.Outage) {
-        hasOccurred = true
-        disk.state.withLock { $0.outage = kind }
-    }
+    func begin(_ kind: SimulatedDisk.Outage) { disk.state.withLock { $0.outage = kind } }
     func end() { disk.state.withLock { $0.outage = nil } }
 
     /// Makes the sector unreadable in which a file begins; returns whether that was possible.
@@ -68,7 +65,7 @@ final class DiskOutage {
     }
 
     func tick() -> DirectoryHealth.Change? {
-        failingTicks = isFailing ? failingTicks + 1 : 0
+        failingTicks = isUnreadable ? failingTicks + 1 : 0
         return health.tick(period: server.world.plant == .idleProbe ? 0 : Self.probeSeconds) {
             let identity = SimulatedFile(
                 path: "vol_dir.uuid", inode: Inode(durable: [1]), disk: disk)

@@ -10,7 +10,7 @@ import Testing
 
 /// Disks that fail under a running server, wholly or in one place.
 @Suite(.serialized) struct FailingDiskTests {
-    @Test(arguments: SimulatedDisk.Outage.allCases)
+    @Test(arguments: [SimulatedDisk.Outage.reads, .allCalls, .gone])
     func anIdleDeadDiskIsRepairedAndCleanedUpWhenItReturns(_ kind: SimulatedDisk.Outage) {
         World.play(racks: [3], seeds: 1...1, repairDelay: .seconds(5), catching: [.idleProbe]) {
             world in
@@ -26,7 +26,7 @@ import Testing
     }
 
     /// The leader undoes a partial change from the member that refused it, which cannot be read.
-    @Test(arguments: SimulatedDisk.Outage.allCases, [false, true])
+    @Test(arguments: [SimulatedDisk.Outage.reads, .allCalls, .gone], [false, true])
     func aChangeThatMeetsADyingDiskDamagesNoOtherReplica(
         _ kind: SimulatedDisk.Outage, isDelete: Bool
     ) {

@@ -34,6 +34,8 @@ final class Ledger {
         var lastFault: Ticks?
         /// The disks that were restored since, which may lack a deleted file only by their age.
         var restored: Set<DiskNumber> = []
+        /// Those of them that still have a record from before every change that may be current.
+        var predating: Set<DiskNumber> = []
     }
 
     /// The loss of the last copy of a change.
@@ -111,12 +113,15 @@ final class Ledger {
     }
 
     /// Replaces what is known of a whole disk; it has acknowledged nothing of its new content.
-    func replace(_ disk: DiskNumber, with records: [VolumeID: [Record]]) {
+    func replace(_ disk: DiskNumber, with records: [VolumeID: [Record]], takenAt: Ticks) {
         for id in volumes.keys {
             observe(nil, on: disk, of: id, .outside)
             observe(records[id], on: disk, of: id, .outside)
             for key in 0..<History.keyCount {
                 volumes[id]?.keys[key].promise?.restored.insert(disk)
+                if self.key(key, of: id)?.candidates.allSatisfy({ takenAt < $0.began }) == true {
+                    volumes[id]?.keys[key].promise?.predating.insert(disk)
+                }
             }
         }
     }
@@ -130,6 +135,9 @@ final class Ledger {
         guard before != records else { return [] }
         volumes[id, default: Entry()].disks[disk] = records
         guard let before else { return [] }
+        for key in before.indices where before[key] != records?[key] {
+            volumes[id]?.keys[key].promise?.predating.remove(disk)
+        }
         return before.indices.compactMap { key in
             guard let promise = promise(key, of: id), isCurrent(before[key].content, key, of: id),
                 case let others = disks(having: key, of: id), !others.contains(disk)
@@ -160,9 +168,12 @@ final class Ledger {
         volumes[id]?.keys[key].promise?.lastFault = now()
         let promised: Content = change.isDelete ? .absent : .file(change.fileNumber)
         let isKept = volumes[id]?.disks.values.contains { $0[key].content == promised } == true
-        if (content == promised && !isKept) || disks(having: key, of: id).isEmpty {
-            release(key, of: id)
+        var others = Set(disks(having: key, of: id))
+        // A snapshot that lacks the file only by its age is no copy of a delete beside the promised put.
+        if !change.isDelete, content != .absent {
+            others.subtract(promise(key, of: id)?.predating ?? [])
         }
+        if (content == promised && !isKept) || others.isEmpty { release(key, of: id) }
     }
 
     // MARK: Questions

@@ -56,9 +56,10 @@ final class LossChecker {
     }
 
     /// Notes that a disk was wiped or restored.
-    func noteNewContent(_ records: [VolumeID: [Ledger.Record]], on machine: Machine) {
+    func noteNewContent(_ backup: Machine.Backup?, on machine: Machine) {
         for id in foreignFiles.keys { foreignFiles[id]?[machine.diskNumber] = nil }
-        ledger.replace(machine.diskNumber, with: records)
+        ledger.replace(
+            machine.diskNumber, with: backup?.records ?? [:], takenAt: backup?.takenAt ?? world.now)
     }
 
     /// Reads a replica after a fault has changed it.
@@ -172,9 +173,6 @@ final class LossChecker {
         {
             return .faultAfterVerification
         }
-        if loss.replacement == nil, hasLostToDamagedVersion(loss, of: id) {
-            return .damageBesideFailedWrite
-        }
         // A delete has no record to save.
         var isSaved = true
         if case .file(let number) = loss.record.content {
@@ -195,29 +193,6 @@ final class LossChecker {
             return excuse
         }
         return excuse(for: loss.record, of: id, on: machine.diskNumber)
-    }
-
-    /// Returns whether a change and its failed overwrite are on different replicas, and the one that
-    /// every member has is damaged there.
-    private func hasLostToDamagedVersion(_ loss: Ledger.Loss, of id: VolumeID) -> Bool {
-        guard let history = world.oracle.volumes[id], let members = history.row?.members,
-            !members.isEmpty, let damagedAt = history.keys[loss.key].damagedAt
-        else { return false }
-        let overwrites = world.oracle.operations.filter {
-            $0.volume == id && $0.key == loss.key && !$0.isDelete
-                && $0.began > loss.promise.change.ended && $0.began < damagedAt
-        }
-        var chosen = overwrites
-        if case .file(let number) = loss.record.content,
-            world.oracle.operations[number].began > loss.promise.change.ended
-        {
-            chosen.append(loss.promise.change)
-        }
-        return members.allSatisfy { member in
-            guard let disk = world.machine(with: member)?.diskNumber else { return false }
-            return ledger.record(loss.key, on: disk, of: id)?.content == .damaged
-                && chosen.contains { $0.disks.contains(disk) }
-        }
     }
 
     /// Returns why the shards with the last copy of a file could be deleted.

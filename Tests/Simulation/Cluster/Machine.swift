@@ -36,6 +36,7 @@ final class Machine: @unchecked Sendable {
         var records: [VolumeID: [Ledger.Record]]
         /// The masters' state at the same instant.
         var masters: MasterState
+        var takenAt: Ticks
     }
 
     /// A disk that is not mounted, while the server runs on the empty directories beneath it.
@@ -236,6 +237,16 @@ final class Machine: @unchecked Sendable {
         disk.revive()
     }
 
+    /// Zeroes the first sector of a replica's data file while the server is down.
+    func loseFirstBlock(of id: VolumeID) {
+        let path = paths(id).data
+        guard let inode = disk.state.withLock({ $0.names[path] }) else { return }
+        inode.write([UInt8](repeating: 0, count: min(inode.length, SimulatedDisk.sector)), at: 0)
+        inode.sync()
+        world.losses.ledger.observe(nil, on: diskNumber, of: id, .outside)
+        world.noteRollback(of: self, only: id)
+    }
+
     // MARK: Other disks
 
     func takeBackup() {
@@ -247,7 +258,8 @@ final class Machine: @unchecked Sendable {
         Backup(
             files: disk.state.withLock { $0.names }.mapValues(\.content),
             indexes: world.copyDirectory(indexes), names: directories.map(\.name),
-            records: world.losses.ledger.records(on: diskNumber), masters: world.register)
+            records: world.losses.ledger.records(on: diskNumber), masters: world.register,
+            takenAt: world.now)
     }
 
     /// Its backup, unless that is of another disk.
@@ -256,7 +268,7 @@ final class Machine: @unchecked Sendable {
     func restore(_ backup: Backup) {
         crash()
         world.noteRollback(of: self)
-        world.losses.noteNewContent(backup.records, on: self)
+        world.losses.noteNewContent(backup, on: self)
         load(backup)
     }
 
@@ -273,7 +285,7 @@ final class Machine: @unchecked Sendable {
 
     func wipe() {
         crash()
-        world.losses.noteNewContent([:], on: self)
+        world.losses.noteNewContent(nil, on: self)
         insertEmptyDisk()
     }
 

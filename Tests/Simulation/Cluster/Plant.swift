@@ -116,6 +116,10 @@ enum Plant: String, CaseIterable, Sendable {
     case hiddenReadOnly
     /// The leader forgets that a volume was healthy when its job began.
     case unplannedWork
+    /// The periodic vacuum does not wait for a late replica.
+    case earlyVacuum
+    /// Heartbeats hide that damage is why a replica cannot be opened.
+    case unopenableDamage
 
     /// Replicas always report their objects as readable.
     case objectStatus
@@ -259,6 +263,7 @@ enum Plant: String, CaseIterable, Sendable {
         case .lostResumption, .lostReplacement: [24]
         case .hiddenReadOnly: [25]
         case .unplannedWork: [26]
+        case .earlyVacuum, .unopenableDamage: [24]
         // A decoded volume breaks no invariant, so the script has to notice it.
         case .toolCopy: [0]
         case .acceptedLoss: [7]

@@ -1,3 +1,4 @@
+import Locks
 import Model
 import ReplicaControl
 
@@ -28,6 +29,13 @@ struct Reporter {
         var report = identity
         report.absences = server.absences
         report.condition.closedDirectories = closedDirectories
+        let damaged = server.damagedVolumes.filter { server.absences[$0] == .failed }.sorted()
+        if !damaged.isEmpty, world.plant != .unopenableDamage {
+            let path = machine.directories[0].path
+            report.condition.problems = [
+                DirectoryProblem(.unopenable, in: path, "damaged", volumes: damaged)
+            ]
+        }
         if world.plant != .peerHealth { report.condition.peerFailures = server.host.peerFailures }
         if world.hasErasure { report.shards = server.shardTable }
         report.unconvertedShards = server.seaweedFS?.entries ?? []
@@ -61,7 +69,8 @@ struct Reporter {
         var counts = machine.directories.map { _ in 0 }
         let before = exchange(&listed, with: [])
         for (volume, status) in zip(open, statuses) {
-            guard let status else { continue }
+            guard var status else { continue }
+            status.history.deletes = volume.state.withLock { $0.deleteLog }
             guard !server.isOver(volume) else {
                 report.absences[volume.id] = .expired
                 continue

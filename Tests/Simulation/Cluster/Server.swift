@@ -26,6 +26,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     var slowUntil: Ticks = 0
     var volumes: [VolumeID: Volume] = [:]
     var absences: [VolumeID: Absence] = [:]
+    /// The volumes that have failed to open because of damage, including those deleted since.
+    private(set) var damagedVolumes: Set<VolumeID> = []
     /// What allowed the deletion that a directive is about to make.
     var permits: [VolumeID: Permit] = [:]
     /// What the oracle last read of each volume.
@@ -55,6 +57,14 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
 
     var name: String { machine.address.host }
     var openVolumes: [Volume] { volumes.values.sorted { $0.id < $1.id } }
+    /// Whether a volume has a fault that is no failed append, such as a failed sync of acknowledged changes.
+    var asksForRestart: Bool {
+        volumes.values.contains { volume in
+            volume.state.withLock {
+                $0.restrictions.isFaulted && $0.failedAppend?.isPending != true
+            }
+        }
+    }
 
     var host: ReplicaHost {
         if let replicaHost { return replicaHost }
@@ -145,6 +155,8 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
         } catch {
             world.tell("\(name) cannot open volume \(id): \(error)")
             absences[id] = .failed
+            let isDamage = OpeningDamage.explains(error, machine.paths(id), on: machine.disk)
+            if isDamage, !outage.isFailing { damagedVolumes.insert(id) }
             return statusChanged()
         }
         world.checkRebuild(of: id, on: self)
@@ -248,6 +260,9 @@ final class Server: ReplicaEnvironment, @unchecked Sendable {
     private func tick() {
         followDisk()
         guard isAlive else { return }
+        if !outage.isFailing, !hasReadOnlyDisk {
+            for volume in openVolumes { FailedAppend.tick(volume) }
+        }
         for volume in openVolumes where isOver(volume, by: 6) && absences[volume.id] == nil {
             world.tell("\(name) deletes expired volume \(volume.id)")
             world.coverage.count("expired replicas")

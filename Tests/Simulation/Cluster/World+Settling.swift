@@ -24,8 +24,8 @@ extension World {
         for machine in machines {
             makeRoom(on: machine)
             machine.wrongKey.until = 0
-            // Status asks for a restart after a failed write, even if the disk works again.
-            if machine.server?.outage.hasOccurred == true { machine.crash() }
+            machine.server?.outage.end()
+            if machine.server?.asksForRestart == true { machine.crash() }
             machine.returnDisk()
             machine.start()
             machine.server?.frozenUntil = 0
@@ -175,7 +175,14 @@ extension World {
         let remedies = Remedies(leader.map, leader.scheduler, leader.conditions)
         var commands = leader.map.connectedServers
             .filter { leader.map.absence(of: id, on: $0.key) == .failed }
-            .map { remedies.removal(ofUnopenable: id, on: $0.key) }
+            .compactMap { server -> JobRequest? in
+                let removal = remedies.removal(ofUnopenable: id, on: server.key)
+                // Status says that the leader replaces a damaged replica beside intact members.
+                guard case .remove(_, .proof, _) = removal, server.damagedVolumes.contains(id),
+                    settings.repairDelay != nil, leader.catalog[id]?.mode == .epochs
+                else { return removal }
+                return nil
+            }
         if let health = health(of: id) {
             acceptGaps(of: health.set)
             commands += VolumeIssue.Kind.allCases.flatMap { kind in

@@ -293,16 +293,22 @@ def lost_part(lab, ledger):
         lab.end(ledger, given_up)
 
 
-@follows("volume merge", "volume merge -yes")
+@follows("volume merge", "volume merge -yes", "export")
 def different_replicas(lab, ledger):
     lab.begin(ledger, servers=2)
-    ledger.expect(fid := "1,7fff637037d6", {"deleted"})
-    lab.request(lab.second.port, f"/{fid}?type=replicate", "PUT", b"only here")
-    del ledger.locks[fid]
+    fid, overwritten = "1,7fff637037d6", "1,8000637037d6"
+    lab.request(lab.second.port, f"/{overwritten}", "PUT", b"the loser")
+    for one in overwritten, fid:
+        ledger.expect(one, {"deleted"})
+        lab.request(lab.second.port, f"/{one}?type=replicate", "PUT", b"only here")
+        del ledger.locks[one]
     with ledger.traffic():
         lab.follow("volume merge -yes", says="brings back files")
         lab.end(ledger)
     check(lab.request(lab.third.port, f"/{fid}?proxied=true").body == b"only here", "the replicas were not merged")
+    check(overwritten in follow(lab, listing := lab.command(lab.remedy("export"), "export")), "the losing version is not listed")
+    follow(lab, f"{listing} -o={lab.base}/saved/")
+    check([path.read_bytes() for path in (lab.base / "saved").rglob("*") if path.is_file()] == [b"the loser"], "the export differs")
 
 
 def restarted_replica(lab, ledger):
@@ -428,13 +434,7 @@ def lost_quorum(lab, ledger):
         example = re.search(r"weed raft recover -mdir=\S+ -keep=\S+", manual)[0]
         follow(lab, re.sub(r"-mdir=.*", f"-mdir={survivor.directory} -keep={node}", example))
         survivor.start()
-
-        def settle():
-            """A change that was under way can have reached only one replica."""
-            if "replicas that differ" in lab.run("status", code=None):
-                lab.follow("volume merge -yes")
-            return lab.run("status")
-        lab.wait("a healthy cluster", settle)
+        lab.wait("a healthy cluster", lambda: lab.run("status"))
         lab.end(ledger)
 
 

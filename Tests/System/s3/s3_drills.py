@@ -224,14 +224,8 @@ def lost_masters(lab, random):
         for master in lab.masters:
             master.start(), lab.leader()
         lab.await_servers()
-
-        def settle():
-            """A change that was under way can have reached only one replica."""
-            if "replicas that differ" in (status := lab.run("status", code=None)):
-                follow(lab, next(command for command in printed_commands(status) if "merge -yes" in command))
-            return objects.acknowledged >= goal and lab.run("status")
         goal = objects.acknowledged + 10
-        lab.wait("changes in a healthy cluster", settle)
+        lab.wait("changes in a healthy cluster", lambda: objects.acknowledged >= goal and lab.run("status"))
     lab.check_bucket()
     s3.expect(200, "POST", "photos/open", document, query)
     objects.contents["open"] = {b"begun before the loss"}

@@ -161,6 +161,13 @@ extension Advice {
                 return ". If that replica of volume \(id) stays unavailable, and its files are not "
                     + "needed, delete it with all of them: " + text
             }
+            if server.condition.damagedVolumes.contains(id),
+                view.scheduler.settings.repairDelay != nil
+            {
+                return
+                    ". The leader replaces that replica of volume \(id) after the repair delay. To delete "
+                    + "it now, once the others are verified: " + text
+            }
             return ". If that replica of volume \(id) stays unavailable, delete it once the others "
                 + "are verified, so that it can be copied again: " + text
         }

@@ -26,8 +26,8 @@ extension Advice {
             shards.underProtected, overReplicated, unwritable,
             uniqueFiles, uncompared,
             orphans, shards.unlisted, shards.converting, shards.encoding, stale, marked,
-            scrubOverdue, compatibility, shards.unconverted(nil), savedRecords,
-            shards.postponedWork, protection.givenUpHosts, protection.readsOnly,
+            scrubOverdue, compatibility, shards.unconverted(nil), displacedRecords, savedRecords,
+            shards.postponedWork, heldVacuums, protection.givenUpHosts, protection.readsOnly,
         ]
         return unreadable.compactMap(\.self) + buckets.filter { $0.effect == .unreadable }
             + (atRisk + others).compactMap(\.self) + buckets.filter { $0.effect != .unreadable }
@@ -318,6 +318,7 @@ extension Advice {
         // Skip causes that are already reported for the server, such as a full disk.
         let told = Set(view.topology.servers.values.flatMap(\.condition.problems).map(\.text))
         var reasons: [(id: VolumeID, reason: String)] = []
+        var kinds: [CollectionKind] = []
         for (volume, issue, url) in replicas(.readOnly) + replicas(.settingsDiffer) {
             guard let info = issue.directory.flatMap(volume.set.replica(in:))?.info else {
                 continue
@@ -326,6 +327,7 @@ extension Advice {
                 reasons.append((info.id, "replicas differ: \(LayoutKey(info)) on \(url)"))
             } else if let why = info.readOnlyReason, !told.contains(why) {
                 reasons.append((info.id, "read-only on \(url): \(why)"))
+                kinds.append(volume.set.kind)
             }
         }
         reasons += examples(.notAdopted).map {
@@ -344,6 +346,7 @@ extension Advice {
             .attention, Advice.count(count, "volume", "is", "are") + " not writable",
             reasons: Advice.reasons(reasons),
             remedy: "Reads continue, and new files go to other volumes."
+                + HealthIssue.effectOnBuckets(ofReadOnly: kinds)
                 + (health.count(.settingsDiffer) == 0
                     ? ""
                     : " If the collections of a volume's replicas differ, stop the servers and give its "
@@ -431,6 +434,18 @@ extension Advice {
             .note, title(.stale, "has", "have", "a stale replica that nothing needs"),
             reasons: Advice.reasons(found.map { ($0.volume.set.id, "on \($0.url)") }),
             remedy: "Lookups leave it out. " + delete.offer("To free its space"))
+    }
+
+    private var heldVacuums: HealthIssue? {
+        let held = view.scheduler.findings.heldVacuums.filter { only == nil || only == $0.key }
+        guard !held.isEmpty else { return nil }
+        return HealthIssue(
+            .note, Advice.count(held.count, "volume", "waits", "wait") + " with automatic vacuums",
+            reasons: Advice.reasons(held.map { ($0.key, $0.value.reason) }),
+            remedy:
+                "The wait ends by itself, at the latest after a week, or when space is short. A vacuum "
+                + "that you request still runs, but you may then have to decide about the deleted files."
+        )
     }
 
     private var marked: HealthIssue? {

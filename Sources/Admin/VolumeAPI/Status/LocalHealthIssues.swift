@@ -106,16 +106,17 @@ struct LocalHealthIssues {
                     remedy: "No data is lost."))
         }
         let full = Set(directories.compactMap(\.status.problem))
-        let odd = volumes.compactMap { volume -> String? in
-            guard let reason = volume.readOnlyReason, !full.contains(reason) else { return nil }
-            return "volume \(volume.id): \(reason)"
-        }
+        let readOnly = volumes.filter { $0.readOnlyReason.map(full.contains) == false }
+        let odd = readOnly.map { "volume \($0.id): \($0.readOnlyReason ?? "")" }
+        let kinds = readOnly.map { CollectionKind($0.collection) }
         if !odd.isEmpty {
             healthIssues.append(
                 HealthIssue(
                     .attention,
                     odd.count == 1 ? "1 volume is read-only" : "\(odd.count) volumes are read-only",
-                    reasons: odd.limited, remedy: "Reads are served. New files go to other volumes."
+                    reasons: odd.limited,
+                    remedy: "Reads are served. New files go to other volumes."
+                        + HealthIssue.effectOnBuckets(ofReadOnly: kinds)
                 ))
         }
         return healthIssues

@@ -67,11 +67,8 @@ package struct Remedies<Map: ClusterMap> {
         guard let set = ReplicaSet(id, in: planner.map),
             set.replicas.contains(where: { $0.server?.key == server && !$0.hasVanished })
         else { return .discard(server) }
-        // Damage to the only other member would fail every proof, and nothing is left to heal it from.
-        let isHopeless =
-            set.row.members.count == 2 && set.members.count == 1
-            && (set.members[0].status?.damagedFiles ?? 0) > 0
-        return .remove(server, set.hasSource && !isHopeless ? .proof : .force, isTool: false)
+        let isProofPossible = UnopenableReplicas(planner: planner, set: set).isProofPossible
+        return .remove(server, isProofPossible ? .proof : .force, isTool: false)
     }
 
     /// Returns the commands for an under-replicated volume.

@@ -204,12 +204,11 @@ struct LifeCycle<Map: ClusterMap> {
         doEncodesWait && self.set.isWhole && dueStep == .encodeFullVolume
     }
 
-    /// Returns why a step waits after a mass delete, or for the repairs of other volumes.
+    /// Returns why a step waits for its deleted files, or for the repairs of other volumes.
     private func reasonToYield(of step: DueStep) -> String? {
         // A move takes the deleted files along, and the source of a copy keeps its own.
-        if step.kind != .migrate, !completesCopy, UndoWindow(set, planner).hasMassDelete {
-            return "many of its files were deleted lately: it goes on by itself once they are "
-                + "older than -vacuumDelaySeconds, so that they can be undeleted until then"
+        if step.kind != .migrate, !completesCopy, let hold = UndoWindow(set, planner).hold {
+            return hold.reason
         }
         return step.kind == .encode && doEncodesWait
             ? "the shards of other volumes are repaired first" : nil

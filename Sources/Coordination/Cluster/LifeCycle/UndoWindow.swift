@@ -3,8 +3,25 @@ import Model
 import Platform
 import ReplicaControl
 
-/// Decides which of a volume's deleted files automatic jobs still keep, so that they can be undeleted.
+/// Why automatic jobs must not drop a volume's deleted files yet.
+package enum RewriteHold: Sendable {
+    case massDelete, lateReplica, standby
+
+    /// The reason, in words that follow the volume's name.
+    package var reason: String {
+        switch self {
+        case .massDelete:
+            "many of its files were deleted lately: it goes on by itself once they are "
+                + "older than -vacuumDelaySeconds, so that they can be undeleted until then"
+        case .lateReplica: "a replica that is away has yet to learn of its deletes"
+        case .standby: "the standby has yet to learn of its deletes"
+        }
+    }
+}
+
+/// Decides which of a volume's deleted files automatic jobs still keep.
 ///
+/// The files can then be undeleted, and their tombstones reach those who still need them.
 /// The times of the deletes come from the members, so an election loses nothing.
 /// `docs/design/space.md` gives the reasons.
 struct UndoWindow {
@@ -16,23 +33,39 @@ struct UndoWindow {
 
     /// The share of the volume that was deleted too recently to count as garbage.
     private(set) var recentShare = 0.0
-    /// Whether no automatic job may rewrite the volume, however much older garbage it has.
-    private(set) var hasMassDelete = false
+    /// Why no automatic job may rewrite the volume, however much older garbage it has.
+    private(set) var hold: RewriteHold?
 
     init(_ set: ReplicaSet, _ planner: Planner<some ClusterMap>) {
-        guard let delay = planner.scheduler.settings.vacuumDelay else { return }
         let now = planner.conditions.trustedTime.seconds
-        let shares = set.members.map { member in
-            let recent = member.status?.history.deletes.within(
-                UInt64(delay.components.seconds), of: now)
-            return Double(recent?.bytes ?? 0) / Double(max(1, member.info.size))
+        func share(ofLast seconds: UInt64?) -> Double {
+            guard let seconds else { return 0 }
+            let shares = set.members.map { member in
+                let recent = member.status?.history.deletes.within(seconds, of: now)
+                return Double(recent?.bytes ?? 0) / Double(max(1, member.info.size))
+            }
+            return shares.max() ?? 0
         }
-        guard let share = shares.max(), share > 0, !Self.needsSpace(of: set, planner.map) else {
-            return
-        }
-        recentShare = share
+        let needed = NeededTombstones(set, planner)
+        let delay = planner.scheduler.settings.vacuumDelay
+        let undoable = share(ofLast: delay.map { UInt64($0.components.seconds) })
+        let unsynced = share(ofLast: needed.unsyncedSeconds)
+        guard needed.hasLateReplica || undoable > 0 || unsynced > 0, !set.members.isEmpty,
+            !Self.needsSpace(of: set, planner.map)
+        else { return }
+        recentShare = max(undoable, unsynced)
         // A tiered volume keeps all its garbage, beside which its last files can be a small share.
-        hasMassDelete = share >= Self.massShare || (set.isTiered && !set.hasFiles)
+        let massShare = set.isTiered && !set.hasFiles ? .leastNonzeroMagnitude : Self.massShare
+        if needed.hasLateReplica {
+            hold = .lateReplica
+        } else if unsynced > 0, needed.isStandbyBehind {
+            // A standby that keeps up always lacks the last of steady deletes, so that alone holds nothing.
+            hold = .standby
+        } else if undoable >= massShare {
+            hold = .massDelete
+        } else if unsynced >= massShare {
+            hold = .standby
+        }
     }
 
     /// Returns whether uploads need the space that the volume's deleted files take.

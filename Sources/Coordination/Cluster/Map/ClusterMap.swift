@@ -86,6 +86,8 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     package let peerFailures: [String: String]
     /// The directories whose disks are nearly full.
     let nearlyFull: [DirectoryID]
+    /// The volumes whose replica is too damaged to be opened.
+    let damagedVolumes: Set<VolumeID>
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
@@ -93,7 +95,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
         peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = [],
-        hasObjectStore: Bool = false
+        hasObjectStore: Bool = false, damagedVolumes: Set<VolumeID> = []
     ) {
         self.key = key
         self.id = id
@@ -117,6 +119,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.isSilent = isSilent
         self.peerFailures = peerFailures
         self.nearlyFull = nearlyFull
+        self.damagedVolumes = damagedVolumes
     }
 
     /// Returns whether replication between the two servers fails in either direction.

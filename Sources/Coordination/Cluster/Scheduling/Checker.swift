@@ -29,7 +29,17 @@ struct Checker<Map: ClusterMap> {
             awaitsShardRepair: !self.set.row.encodings.isEmpty && erasure.awaitsRepair(note),
             hasUnreadableBase: hasUnreadableBase,
             isEncodePostponed: running == nil
-                && LifeCycle(planner: planner, set: self.set).isEncodePostponed)
+                && LifeCycle(planner: planner, set: self.set).isEncodePostponed,
+            vacuumHold: vacuumHold)
+    }
+
+    private var vacuumHold: RewriteHold? {
+        let needed = NeededTombstones(self.set, planner)
+        guard needed.hasLateReplica || needed.isStandbyBehind,
+            self.set.members.contains(where: { $0.info.deletedByteCount > 0 })
+        else { return nil }
+        let hold = UndoWindow(self.set, planner).hold
+        return hold == .massDelete ? nil : hold
     }
 
     /// Whether no member can read the files that are in shards or objects.
@@ -137,6 +147,9 @@ struct Checker<Map: ClusterMap> {
         let hasUnwritable = set.members.contains(where: \.isUnwritable)
         note.unwritableSince = hasUnwritable ? note.unwritableSince ?? now : nil
         note.sidelined.removeAll { [set] in set.replica(in: $0)?.isUnwritable != true }
+        if set.row.mode != .compatibility || set.row.hasDiverged || !set.isLive {
+            note.lostEpochs = LostEpochs()
+        }
         note.resets = note.resets.filter { [note, set] openID, _ in
             set.replicas.compactMap(\.observed?.status).contains {
                 $0.openID == openID && note.isOutdated($0)
@@ -309,6 +322,12 @@ struct Checker<Map: ClusterMap> {
             note.mayTry(.cleanup, now: now)
         {
             return planner.cleanup(leftover, of: set)
+        }
+        // A replica that is still a member has not waited for the repair delay.
+        if set.isWhole, set.isActive, note.mayTry(.remove, now: now),
+            let job = UnopenableReplicas(planner: planner, set: set).removal()
+        {
+            return job
         }
         return comparison() ?? expiry()
     }

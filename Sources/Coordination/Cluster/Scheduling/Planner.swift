@@ -240,6 +240,10 @@ final class Planner<Map: ClusterMap> {
             throw Obstacle(.busy, "a replica that is no member is being compared")
         }
         if let job = UnwritableReplicas(planner: self, set: set).clearance() { return job }
+        if var job = UnopenableReplicas(planner: self, set: set).removal() {
+            job.kind = .repair
+            return job
+        }
         // Non-member replicas may occupy every eligible server, and they cannot rejoin while
         // the volume waits for a missing member. Drop that member to unblock them.
         let waitsForMember = (!set.hasSource && !set.missing.isEmpty) || row.stage == .adopting

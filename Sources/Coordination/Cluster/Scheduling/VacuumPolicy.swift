@@ -22,7 +22,7 @@ struct VacuumPolicy<Map: ClusterMap> {
     /// Returns the share of garbage, recent deletes included, above which a volume is vacuumed.
     func threshold(for set: ReplicaSet) -> Double {
         let window = UndoWindow(set, planner)
-        return window.hasMassDelete
+        return window.hold != nil
             ? .infinity : thresholdOfOldGarbage(in: set) + window.recentShare
     }
 

@@ -7,6 +7,7 @@ package struct VolumeFindings: Sendable {
         var awaitsShardRepair = false
         var hasUnreadableBase = false
         var isEncodePostponed = false
+        var vacuumHold: RewriteHold?
     }
 
     /// The volumes whose shards await a repair.
@@ -18,8 +19,11 @@ package struct VolumeFindings: Sendable {
     private(set) var unreadableBases: Set<VolumeID> = []
     /// The full volumes without a rule whose encode waits for ``shardRepairs``.
     package private(set) var postponedEncodes: Set<VolumeID> = []
+    /// The volumes with garbage whose automatic vacuum waits for a late replica or a lagging standby.
+    package private(set) var heldVacuums: [VolumeID: RewriteHold] = [:]
 
     mutating func remove(_ id: VolumeID) {
+        heldVacuums[id] = nil
         shardRepairs.remove(id)
         unreadableBases.remove(id)
         postponedEncodes.remove(id)
@@ -29,5 +33,6 @@ package struct VolumeFindings: Sendable {
         if entry.awaitsShardRepair { shardRepairs.insert(id) }
         if entry.hasUnreadableBase { unreadableBases.insert(id) }
         if entry.isEncodePostponed { postponedEncodes.insert(id) }
+        if let hold = entry.vacuumHold { heldVacuums[id] = hold }
     }
 }

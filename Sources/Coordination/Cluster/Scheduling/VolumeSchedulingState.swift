@@ -126,6 +126,8 @@ package struct VolumeSchedulingState: Sendable {
     var sidelined: [DirectoryID] = []
     /// Since when a copy that nobody waits for has been in a retired replica's place.
     var lateCopySince: Duration?
+    /// What new masters have found on the members, until the volume uses epochs again.
+    var lostEpochs = LostEpochs()
     /// When to compare diverged members again.
     var nextComparison: Duration?
     /// When to check the volume again even if nothing changes.
@@ -138,7 +140,7 @@ package struct VolumeSchedulingState: Sendable {
             && blockedStep == nil && misdated == nil && abandonedSince == nil
             && lateCopySince == nil && nextComparison == nil && wakeAt == nil
             && expiredEncodings.isEmpty && stalledSince == nil && unwritableSince == nil
-            && sidelined.isEmpty
+            && sidelined.isEmpty && lostEpochs.isEmpty
     }
 
     /// Returns how many files and deletes the replica in `directory` has that the members lack.

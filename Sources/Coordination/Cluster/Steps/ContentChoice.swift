@@ -68,9 +68,13 @@ struct ContentChoice {
     }
 
     /// Merges the other replicas into the best member, and returns that member.
-    func merge(_ fence: Fence) async throws(StepError) -> Content {
+    ///
+    /// `outdated` are the members whose ``LostEpochs`` show that they have nothing to add.
+    func merge(_ fence: Fence, without outdated: Set<DirectoryID> = []) async throws(StepError)
+        -> Content
+    {
         // Beside a witness, only a member that is ahead of the catalog can have anything to add.
-        var members = fence.members
+        var members = fence.members.filter { !outdated.contains($0.directory) }
         if hasWitness(members) {
             members = members.filter(\.replica.isWitness) + members.filter(isAheadOfCatalog)
         }

@@ -74,6 +74,7 @@ struct Reconfiguration: Sendable {
     }
 
     func run() async throws(StepError) {
+        if set.row.mode == .compatibility { job.updateNote { [set] in $0.lostEpochs.observe(set) } }
         switch procedure {
         case .editWithoutFence: try await enterCompatibility(applying: change)
         case .adopt: try await adopt()
@@ -89,7 +90,7 @@ struct Reconfiguration: Sendable {
     private enum Procedure {
         /// The volume stays in compatibility mode, or enters it for a server that cannot be fenced.
         case editWithoutFence
-        /// The volume leaves compatibility mode if its members are equal.
+        /// The volume leaves compatibility mode if its members are equal, or have ``LostEpochs``.
         case adopt
         /// An operator has asked to combine replicas that differ.
         case merge
@@ -110,8 +111,7 @@ struct Reconfiguration: Sendable {
 
     private func adopt() async throws(StepError) {
         let fence = try await fenceReplicas()
-        guard try await areAdoptable(fence.members, in: fence.epoch) else { return }
-        let content = try await choice.choose(fence)
+        guard let content = try await contentToAdopt(fence) else { return }
         try await install(reconcile(fence, to: content), after: fence)
     }
 
@@ -352,17 +352,18 @@ struct Reconfiguration: Sendable {
 
     // MARK: 2. Choose the content
 
-    /// Returns whether the members are equal, and so can leave compatibility mode.
+    /// Returns the content with which the members leave compatibility mode.
     ///
-    /// If not, reactivates them in that mode.
-    private func areAdoptable(_ members: [Fenced], in epoch: Epoch) async throws(StepError) -> Bool
-    {
+    /// If they cannot, this reactivates them in that mode, and returns `nil`.
+    private func contentToAdopt(_ fence: Fence) async throws(StepError) -> ContentChoice.Content? {
+        let members = fence.members
+        let epoch = fence.epoch
         guard members.count == set.row.members.count,
             members.count == 1
                 || members.allSatisfy({ $0.replica.status?.hints == 0 && $0.digest != nil })
         else {
             try await enterCompatibility(applying: MemberChange())
-            return false
+            return nil
         }
         var differs = false
         // Digests (hashes of whole replicas) also differ for expired and damaged files, so confirm
@@ -372,7 +373,16 @@ struct Reconfiguration: Sendable {
                 differs = try await mayHaveUniqueFiles(one.replica, beside: two.replica, in: epoch)
             }
         }
-        guard differs else { return true }
+        guard differs else { return try await choice.choose(fence) }
+        let lost = try job.environment.withState { [id] scheduler, _, _ in
+            scheduler.notes[id]?.lostEpochs
+        }
+        if let outdated = lost?.outdated(among: members.map(\.replica), wanted: set.wanted) {
+            job.environment.log(
+                .info, "volume \(id): merging the replicas that the former masters left different")
+            // Calling it merged makes every member save what it loses.
+            return (try await choice.merge(fence, without: outdated).source, true)
+        }
         if !set.row.hasDiverged {
             job.environment.log(
                 .warning,
@@ -380,7 +390,7 @@ struct Reconfiguration: Sendable {
             )
         }
         try await enterCompatibility(applying: MemberChange(), hasDiverged: true)
-        return false
+        return nil
     }
 
     private func mayHaveUniqueFiles(

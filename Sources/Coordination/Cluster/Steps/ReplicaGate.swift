@@ -55,7 +55,11 @@ struct ReplicaGate {
         if set.row.formerMembers.contains(directory) { try await awaitVerdictOfMembers() }
         let now = try job.currentReplicas()
         if ReplicaEvidence(now).provesStale(replica) {
-            guard toDelete, try await hasOnlyIntactCopy(replica, in: now) else { return epoch }
+            guard toDelete else { return epoch }
+            guard try await hasOnlyIntactCopy(replica, in: now) else {
+                try await saveOtherVersions(on: replica, in: now, epoch)
+                return epoch
+            }
         }
         try requireMember(in: now)
 
@@ -111,10 +115,23 @@ struct ReplicaGate {
     {
         try requireMember(in: set)
         let members = set.members
-        guard members.allSatisfy({ ($0.status?.damagedFiles ?? 0) > 0 }) else { return false }
+        guard set.areAllMembersDamaged else { return false }
         try await job.prepare(members + [replica])
         let peers = members.compactMap { $0.peer() }
         return try await job.direct(replica, .compare(with: peers, onlyUnhealed: true)).files > 0
+    }
+
+    /// Saves aside the files in which a stale replica differs, if every member has damaged ones.
+    ///
+    /// The members' version of such a file may stem from a write that failed. The replica then has
+    /// the last intact copy of the acknowledged one.
+    private func saveOtherVersions(on replica: ObservedReplica, in set: ReplicaSet, _ epoch: Epoch)
+        async throws(StepError)
+    {
+        guard set.areAllMembersDamaged else { return }
+        let mirror = Reconciliation(
+            .mirror, sources: set.members.compactMap { $0.peer() }, savesDisplaced: true)
+        try await job.reconcile(replica, by: mirror, in: epoch)
     }
 
     /// Begins an epoch in which to fence the non-member in `directory`.
@@ -180,5 +197,11 @@ struct ReplicaGate {
             $0.comparisons[replica.directory] = Comparison(uniqueFiles: count, of: replica, in: set)
         }
         return count
+    }
+}
+
+extension ReplicaSet {
+    fileprivate var areAllMembersDamaged: Bool {
+        members.allSatisfy { ($0.status?.damagedFiles ?? 0) > 0 }
     }
 }

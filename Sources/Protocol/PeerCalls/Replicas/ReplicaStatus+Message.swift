@@ -21,6 +21,7 @@ extension ReplicaStatus {
         }
         standby = message.standby
         hasUsedEpochs = message.hasUsedEpochs_p
+        hasPeers = message.remembersPeers
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
         history.deletes = DeleteLog(numbers: message.deletes)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
@@ -55,6 +56,7 @@ extension ReplicaStatus {
             $0.keepsReplicaFile = true
             $0.wasActive = wasActive
             $0.hasUsedEpochs_p = hasUsedEpochs
+            $0.remembersPeers = hasPeers
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
             $0.firstWrite = history.firstWrite

@@ -28,10 +28,15 @@ package struct ServerCondition: Sendable, Equatable {
     package var keyHashes = KeyHashes()
     package var security = SecurityStatus()
     package var clock = ClockStatus()
-    /// The volumes of the `.torn-*` and `.displaced-*` files that lie beside no data file, by path.
+    /// The volumes of the `.displaced-*` files, and of the `.torn-*` files beside no data file, by path.
     package var savedRecords: [String: VolumeID] = [:]
     /// What endangers some tiered volumes whose objects can still be read.
     package var tierWarnings: [String] = []
 
     package init() {}
+
+    /// The volumes whose replica is too damaged to be opened.
+    package var damagedVolumes: Set<VolumeID> {
+        Set(problems.filter { $0.kind == .unopenable }.flatMap(\.volumes))
+    }
 }

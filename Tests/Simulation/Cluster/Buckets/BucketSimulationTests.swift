@@ -26,6 +26,11 @@ private let content = Array("part".utf8)
         }
     }
 
+    /// Only every fifth seed has destructive faults, and every tenth erasure coding.
+    @Test(arguments: [UInt64(5), 9]) func rarerKindsOfSeedsHold(_ seed: UInt64) {
+        #expect(ClusterSimulationTests.run(seed..<seed + 1, .buckets).failures.map(\.seed) == [])
+    }
+
     // MARK: Repair
 
     @Test func anUndeletedObjectOutlivesTheLateDeleteOfItsChunks() {

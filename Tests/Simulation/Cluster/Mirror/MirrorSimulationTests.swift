@@ -13,6 +13,16 @@ import Testing
     @Test func mirrorsHold() {
         let outcome = ClusterSimulationTests.runChosen(count: 24, .mirrored).1
         #expect(outcome.failures.map(\.seed) == [])
+        // The checker's exceptions, and the disputes without a rollback, are at most half as frequent.
+        let mean = 0.01 * Double(outcome.coverage.counts["seeds"] ?? 0)
+        for name in [
+            "late copies of deleted files", "late copies of lost files", "copies of undone writes",
+            "copies from before an upload", "needless disputes",
+        ] {
+            #expect(
+                (outcome.coverage.counts[name] ?? 0) <= Int(mean + 3 * mean.squareRoot()) + 1,
+                "\(name)")
+        }
         guard (outcome.coverage.counts["seeds"] ?? 0) >= 24 else { return }
         for name in [
             "copied deletes", "switchovers among faults", "disputes after a rollback",
@@ -67,6 +77,24 @@ import Testing
             try m.job(.move(from: m.a.world.key(0), to: m.a.world.key(1)))
             m.startProcess()
             try m.awaitSync()
+        }
+    }
+
+    @Test func anAutomaticVacuumWaitsForTheStandby() {
+        play(catching: [:]) { m, files in
+            let vacuum = JobRequest.vacuum(threshold: 0, isAutomatic: true)
+            m.killProcesses()
+            for file in files.prefix(2) { try m.change(file, on: m.a, isDelete: true) }
+            try m.run(for: 6 * second)
+            try m.job(vacuum)
+            try m.expect(m.a.world.coverage.counts["compactions"] == nil)
+            m.a.world.machines[0].crash()
+            m.a.world.machines[0].start()
+            m.startProcess()
+            try m.awaitSync()
+            try m.run(for: 12 * second)
+            try m.job(vacuum)
+            try m.expect(m.a.world.coverage.counts["compactions"] == 1)
         }
     }
 

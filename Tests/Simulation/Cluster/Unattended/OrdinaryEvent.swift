@@ -1,3 +1,4 @@
+import Glibc
 import Model
 import Locks
 
@@ -9,6 +10,10 @@ enum OrdinaryEvent: CaseIterable {
     case serverStops, diskStops, diskFills, diskTurnsReadOnly, diskIsReplaced
     /// All machines lose power, and this one does not start with the others.
     case powerCut
+    /// The disk fails a sync, and all writes for about a second.
+    case diskHiccups
+    /// The server restarts, and finds the start of its data files zeroed.
+    case firstBlocksAreLost
 
     /// Whether the server goes on running with replicas that it cannot write to.
     var isDegradation: Bool { self == .diskFills || self == .diskTurnsReadOnly }
@@ -21,6 +26,24 @@ enum OrdinaryEvent: CaseIterable {
         switch self {
         case .serverStops: machine.cutPower()
         case .diskStops: machine.server?.outage.begin(.allCalls)
+        case .diskHiccups:
+            let disk = machine.disk
+            disk.state.withLock { state in
+                state.failNextSync = EIO
+                state.outageAfterFailedSync = .writes
+            }
+            world.timeline.after(world.pick(500...4000) * millisecond) {
+                disk.state.withLock { state in
+                    state.failNextSync = nil
+                    state.outageAfterFailedSync = nil
+                    state.outage = nil
+                }
+            }
+        case .firstBlocksAreLost:
+            let ids = machine.server?.openVolumes.map(\.id) ?? []
+            machine.stop()
+            for id in ids { machine.loseFirstBlock(of: id) }
+            machine.start(after: second)
         case .diskFills:
             _ = machine.server?.space.close("the disk is full")
             let hasNoByteLeft = world.chance(50)
@@ -48,7 +71,9 @@ enum OrdinaryEvent: CaseIterable {
     /// Gives the cluster the machine back, with the files that it had.
     func end(on machine: Machine) {
         machine.world.makeRoom(on: machine)
-        if self == .diskStops || self == .diskTurnsReadOnly { machine.crash() }
+        machine.server?.outage.end()
+        // Status asks for a restart, because a file system is made writable by mounting it again.
+        if self == .diskTurnsReadOnly { machine.crash() }
         machine.start()
     }
 }

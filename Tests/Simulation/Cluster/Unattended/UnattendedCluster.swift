@@ -36,7 +36,7 @@ final class UnattendedCluster: @unchecked Sendable {
                         world.pick(from: Work.allCases) ?? .move, on: world.pick(from: ids) ?? 1)
                 }
                 // Power cuts have the most variants, so they get half of the seeds.
-                let events = OrdinaryEvent.allCases + Array(repeating: .powerCut, count: 4)
+                let events = OrdinaryEvent.allCases + Array(repeating: .powerCut, count: 6)
                 try survive(events[Int(world.seed) % events.count])
             } catch {
                 world.fail(24, "\(error)")
@@ -47,6 +47,7 @@ final class UnattendedCluster: @unchecked Sendable {
     private func setUp() throws {
         world.isFaulty = false
         world.settings.repairDelay = .microseconds(Self.repairDelay)
+        world.settings.garbageThreshold = 0
         world.addMachines(
             world.pick(from: [[3], [3], [4], [5], [3, 2]]) ?? [], directories: world.pick(1...2))
         world.propose(.enableCatalog(authority: 1))
@@ -157,17 +158,22 @@ final class UnattendedCluster: @unchecked Sendable {
         try world.run(for: event.pauseLimit)
         try requireChanges(in: withSpareMember, invariant, "after the pause of \(event)")
         guard event != .diskIsReplaced else { return try requireHealth(of: ids, "a new disk") }
+        if event == .firstBlocksAreLost {
+            try requireHealth(
+                of: ids, "lost first blocks", within: Self.repairDelay + Self.workTime)
+            return try requireChanges(in: ids, 24, "after lost first blocks")
+        }
+        if event == .diskHiccups {
+            try requireChanges(in: ids, 24, "after a disk error")
+            return try requireHealth(of: ids, "a disk error")
+        }
         if world.chance(70) {
             try interfere(sparing: machine)
             try world.run(for: Self.repairDelay)
             try requireHealth(of: repairable, "the repair delay of \(event)")
             try requireChanges(in: repairable, invariant, "after the repair delay of \(event)")
-            // After a vacuum, a late replica needs an operator if a change was under way when it left.
-            for id in repairable
-            where (isQuiet && !hasFailedChange(of: id, on: machine))
-                || world.register.catalog[id]?.resumption == nil
-            {
-                world.submit(.vacuum(threshold: 0, isAutomatic: false), id)
+            for id in repairable {
+                world.submit(.vacuum(threshold: 0, isAutomatic: world.plant != .earlyVacuum), id)
             }
             try world.run(for: 10 * second)
         }
@@ -177,13 +183,6 @@ final class UnattendedCluster: @unchecked Sendable {
         try world.run(for: 5 * second)
         try requireHealth(of: ids, "the end of \(event)", within: Self.repairDelay + Self.workTime)
         try requireChanges(in: ids, 24, "after the end of \(event)")
-    }
-
-    /// Returns whether a change has met the machine's disk before its server noticed the failure.
-    private func hasFailedChange(of id: VolumeID, on machine: Machine) -> Bool {
-        world.oracle.operations.contains {
-            $0.volume == id && $0.failedOn.contains(machine.diskNumber)
-        }
     }
 
     /// Returns whether the other machines can hold all replicas and shards of a volume.

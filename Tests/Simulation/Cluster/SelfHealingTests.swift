@@ -1,0 +1,102 @@
+import Allocation
+import Model
+import ReplicaControl
+import Testing
+
+@testable import Cluster
+@testable import Needles
+
+/// Faults after which the leader does what status once asked an operator to do.
+@Suite(.serialized) struct SelfHealingTests {
+    @Test(arguments: [false, true], [false, true])
+    func newMastersMergeAnInterruptedChange(hasLog: Bool, isDelete: Bool) {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            let wanted = try world.interruptChange(of: id, isDelete: isDelete)
+            world.recoverMasters(from: hasLog ? world.register : MasterState())
+            // The first server is activated alone, which overwrites its stored epoch.
+            try world.run(for: 10 * second)
+            world.machines[1].start()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 1) == wanted, "the change on both replicas")
+        }
+    }
+
+    @Test func newMastersTakeNothingFromAnOutdatedReplica() {
+        World.play(racks: [3]) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            world.machines[2].stop()
+            try world.delete(0, in: id, on: 0)
+            try world.put(1, in: id, on: 0)
+            // Without the tombstone, only the epochs show that the deleted file must not return.
+            for number in 0...1 {
+                try world.machines[number].server?.volumes[id]?.compact()
+                try world.machines[number].server?.volumes[id]?.commitCompaction()
+            }
+            let wanted = world.contents(id, on: 0)
+            world.recoverMasters(from: MasterState())
+            world.machines[2].start()
+            try world.waitForOrder(id, on: [0, 1, 2])
+            try world.expect(world.contents(id, on: 2) == wanted, "the current files")
+        }
+    }
+
+    @Test func newMastersLeaveKnownDifferencesToAnOperator() {
+        World.play(racks: [2]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            guard let server = world.machines[0].server else { return }
+            let operation = world.oracle.begin(id, key: 0, isDelete: false, on: server)
+            server.receiveWithoutEpoch(operation) { _ in world.oracle.end(operation) }
+            try world.wait(for: "the finding") { world.health(of: id)?.has(.diverged) == true }
+            try world.run(for: 5 * second)
+            for machine in world.machines {
+                machine.stop()
+                machine.start()
+            }
+            world.recoverMasters(from: MasterState())
+            try world.run(for: 60 * second)
+            try world.expect(world.health(of: id)?.has(.diverged) == true, "the same finding")
+        }
+    }
+
+    @Test(arguments: [2, 3])
+    func aReplicaWithoutItsFirstBlockIsReplacedAfterTheRepairDelay(servers: Int) {
+        World.play(racks: [servers], repairDelay: .seconds(30), catching: [.unopenableDamage]) {
+            world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            OrdinaryEvent.firstBlocksAreLost.begin(on: world.machines[1])
+            try world.run(for: 20 * second)
+            try world.expect(
+                world.machines[1].server?.absences[id] == .failed, "the damaged replica")
+            try world.waitForOrder(id)
+            try world.put(0, in: id, on: 0)
+        }
+    }
+
+    @Test func anUnopenableReplicaStaysWhileTheOtherOneIsDamaged() {
+        World.play(racks: [2], repairDelay: .seconds(5), catching: [.verification]) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            OrdinaryEvent.firstBlocksAreLost.begin(on: world.machines[1])
+            let isSpoiled = world.machines[0].server.map {
+                world.damage(id, on: $0, isAnywhere: false)
+            }
+            try world.expect(isSpoiled == true, "a damaged file")
+            try world.run(for: 60 * second)
+            try world.expect(
+                world.machines[1].server?.absences[id] == .failed, "the replica to be kept")
+        }
+    }
+}
+
+extension World {
+    /// Kills the second server after only the first has applied a change, whose result it returns.
+    fileprivate func interruptChange(of id: VolumeID, isDelete: Bool) throws -> [Content]? {
+        let before = contents(id, on: 0)
+        guard let server = machines[0].server else { return nil }
+        machines[1].server?.frozenUntil = now + 60 * second
+        change(0, of: id, on: server, isDelete: isDelete) { _ in }
+        try wait(for: "the change") { contents(id, on: 0) != before }
+        machines[1].crash()
+        return contents(id, on: 0)
+    }
+}
