@@ -63,6 +63,11 @@ final class Inventory: Sendable {
         DirectoryRecord.parse((try? disk.readFile(path, limit: DirectoryRecord.textLimit)) ?? [])
     }
 
+    /// Returns whether a directory last held a volume with one replica; call it before ``begin(_:ids:now:)``.
+    func hasUnreplicatedVolumes(in number: Int) -> Bool {
+        state.withLock { $0.records[number]?.volumes.contains { $0.replicas == 1 } == true }
+    }
+
     /// Returns an error message if `path` is, or is inside, a missing directory whose disk may be away.
     ///
     /// Call this before ``begin(_:ids:)``.

@@ -89,6 +89,8 @@ public struct StoreConfiguration: Sendable {
     package var settingNames = SettingNames.properties
     /// The directory contents that the masters remember for this server; see ``Inventory``.
     package var recalledDirectories: [DirectoryRecord] = []
+    /// The directory of a master in the same process, which also keeps the ``RunCounts``.
+    package var masterDirectory: String?
 
     /// Creates a configuration with default settings.
     public init(directories: [Directory]) {

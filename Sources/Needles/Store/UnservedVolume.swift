@@ -98,7 +98,8 @@ extension VolumeStore {
         }
         // Masters up to release 0.3 expect the missing volumes at the end of a directory's text.
         let missing = [DirectoryProblem](.missing, missingVolumeProblems)
-        return refusals + closedVolumeProblems + duplicateProblems + missing
+        return refusals + closedVolumeProblems + duplicateProblems
+            + [DirectoryProblem](.outdated, outdatedDirectories) + missing
     }
 
     /// The problems of volumes that are unsupported, failed to open, or could not be removed.

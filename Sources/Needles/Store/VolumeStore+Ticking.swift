@@ -27,12 +27,18 @@ extension VolumeStore {
             VolumeStore.watch(table, monitors, bypass, logger)
         }
         guard let inventory else { return }
-        recorder.submit { [table, directoryIDs, clock] in
+        recorder.submit { [table, directoryIDs, clock, runs] in
+            runs?.advance()
             for round in 1... {
                 usleep(UInt32(VolumeStore.tickMilliseconds) * 1000)
                 guard !table.state.withLock({ $0.isClosed }) else { return }
                 let isDue =
                     round * VolumeStore.tickMilliseconds % VolumeStore.spaceMilliseconds == 0
+                if isDue,
+                    directoryIDs.indices.contains(where: { runs?.forgetIfAccepted($0) == true })
+                {
+                    table.changed()
+                }
                 if isDue || inventory.isStale.load(ordering: .relaxed) {
                     inventory.update(table, ids: directoryIDs, now: clock.time)
                 }

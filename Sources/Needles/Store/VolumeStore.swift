@@ -103,6 +103,7 @@ public final class VolumeStore: Sendable {
     private let sizeLimit: Atomic<UInt64>
     let space: DirectorySpace
     let inventory: Inventory?
+    let runs: RunCounts?
     private let overlay: ReadOnlyOverlay
     let offsets = OffsetWidthDetector()
     /// The rate limit shared by compactions, copies and checks.
@@ -179,7 +180,12 @@ public final class VolumeStore: Sendable {
             readOnly: overlay.directories, workers: workers)
         table.locks.withLock { $0 = usable.map(\.lock) }
         serverID = usable[0].id
-        directoryIDs = found.map { (try? $0.get().id) ?? "" }
+        let ids = found.map { (try? $0.get().id) ?? "" }
+        directoryIDs = ids
+        // The leader brings the replicas of an older copy up to date, if there are others.
+        runs = inventory.flatMap {
+            RunCounts(configuration, ids: ids, isAtRisk: $0.hasUnreplicatedVolumes)
+        }
         usableDirectories = usable.map(\.path)
         bypass = CacheBypass(
             bytesPerSecond: configuration.cachedBytesPerSecond, directories: workers.count)
@@ -225,7 +231,9 @@ public final class VolumeStore: Sendable {
         guard let inventory else { return }
         onChange { inventory.isStale.store(true, ordering: .relaxed) }
         inventory.begin(table, ids: directoryIDs, now: clock.time)
-        for (path, problem) in missingVolumeProblems.sorted(by: { $0.key < $1.key }) {
+        for (path, problem) in missingVolumeProblems.sorted(by: <)
+            + outdatedDirectories.sorted(by: <)
+        {
             table.state.withLock { $0.report.insert("\(path): \(problem)", at: 1) }
             logger.error("\(path): \(problem)")
         }
@@ -310,6 +318,7 @@ public final class VolumeStore: Sendable {
             for own in workers { own.openers.shutdown() }
             recorder.shutdown()
             inventory?.update(table, ids: directoryIDs, now: clock.time)
+            runs?.advance()
         }
         let finished = finish(in: all) { [self] number in
             workers[number].closing.signal()

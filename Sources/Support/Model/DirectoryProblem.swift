@@ -25,6 +25,8 @@ package struct DirectoryProblem: Sendable, Equatable {
         case undeleted = 8
         /// The directory was in service, and can no longer be read.
         case failed = 9
+        /// The directory is an older copy of the one that the server last used.
+        case outdated = 10
     }
 
     package let kind: Kind
@@ -44,7 +46,7 @@ package struct DirectoryProblem: Sendable, Equatable {
     /// Whether the directory may hold needed data that the server does not serve.
     package var hidesContent: Bool {
         switch kind {
-        case .unknown, .unusable, .failed, .unsupported, .unopenable, .duplicates: true
+        case .unknown, .unusable, .failed, .unsupported, .unopenable, .duplicates, .outdated: true
         case .unwritable, .missing, .damaged, .undeleted: false
         }
     }
@@ -64,6 +66,11 @@ package struct DirectoryProblem: Sendable, Equatable {
 
     package static func failed(_ error: String) -> String {
         "not used, and its volumes are not served: the disk cannot be read (\(error))"
+    }
+
+    package static func outdated(mark: String) -> String {
+        "an older copy of the directory, whose volumes with one replica lack their latest changes: "
+            + "mount the right disk and restart the server, or remove \(mark) to go on with this one"
     }
 
     package static func unsupported(volumes: String) -> String {

@@ -98,6 +98,15 @@ public struct HealthIssue: Sendable, Hashable {
 }
 
 extension HealthIssue {
+    /// Returns the issue about data directories that are older copies, with a line for each.
+    package static func outdatedDirectories(_ lines: [String]) -> HealthIssue {
+        HealthIssue(
+            .unreadable, "A data directory has gone back in time", reasons: lines.limited,
+            remedy:
+                "It serves outdated files. Changes that it takes now are not on the right disk, so act soon."
+        )
+    }
+
     /// Returns a sentence about the buckets whose names are in read-only volumes of these kinds, if any.
     package static func effectOnBuckets(ofReadOnly kinds: [CollectionKind]) -> String {
         let buckets = Set(kinds.compactMap(\.bucketOfNames).map { "\($0)" }).sorted()

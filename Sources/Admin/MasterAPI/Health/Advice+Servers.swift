@@ -10,7 +10,7 @@ extension Advice {
     var servers: [HealthIssue] {
         [
             identityConflicts, writeKeyMismatches, readKeyMismatches, closedToBrowsers,
-            peerFailures, duplicates, silentServers, failedDisks, damage,
+            peerFailures, duplicates, silentServers, outdatedDisks, failedDisks, damage,
             directories,
             fullDisks, absentServers,
         ].compactMap(\.self)
@@ -174,6 +174,11 @@ extension Advice {
         return nil
     }
 
+    private var outdatedDisks: HealthIssue? {
+        let lines = problems { $0.kind == .outdated }
+        return lines.isEmpty ? nil : .outdatedDirectories(lines)
+    }
+
     private var failedDisks: HealthIssue? {
         let lines = problems { $0.kind == .failed }
         guard !lines.isEmpty else { return nil }
@@ -193,7 +198,7 @@ extension Advice {
         for server in view.topology.sortedServers {
             let shown = server.condition.problems.filter {
                 guard $0.kind == .missing else {
-                    return !$0.isOfVolumes && ![.duplicates, .failed].contains($0.kind)
+                    return !$0.isOfVolumes && ![.duplicates, .failed, .outdated].contains($0.kind)
                 }
                 // The server's message about a replaced disk lists missing volumes, which may have
                 // been repaired since. If the catalog knows the lost directory, it has current

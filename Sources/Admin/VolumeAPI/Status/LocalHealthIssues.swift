@@ -95,6 +95,8 @@ struct LocalHealthIssues {
                     reasons: failed.map { "volume \($0): \($1)" }.limited,
                     remedy: "Reads use replicas on other servers, if there are any."))
         }
+        let outdated = service.store.outdatedDirectories.sorted(by: <).map { "\($0): \($1)" }
+        if !outdated.isEmpty { healthIssues.append(.outdatedDirectories(outdated)) }
         let unserved = service.store.unservedVolumes
         if !unserved.isEmpty {
             healthIssues.append(

@@ -42,7 +42,8 @@ enum ComposedServer {
             settings.masters = master.masters
             volume = try await VolumePart.start(
                 settings, process, context, prefix: "volume.",
-                volumeSizeLimit: configuration.master.volumeSizeLimit)
+                volumeSizeLimit: configuration.master.volumeSizeLimit,
+                masterDirectory: configuration.master.directory)
         } catch {
             await supervised.stop()
             throw error

@@ -42,7 +42,7 @@ struct VolumePart: Sendable {
     /// store's default size of a full volume.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
-        prefix: String, volumeSizeLimit: UInt64? = nil
+        prefix: String, volumeSizeLimit: UInt64? = nil, masterDirectory: String? = nil
     ) async throws(CommandFailure) -> VolumePart {
         let began = ContinuousClock.now
         let bucket = try TierSettings.reloadingClient { [logger = context.logger] in
@@ -54,6 +54,7 @@ struct VolumePart: Sendable {
             var configuration = VolumeConfiguration(settings, process)
             configuration.accessLog = context.accessLog
             configuration.objectStore = bucket
+            configuration.store.masterDirectory = masterDirectory
             configuration.site = writer.site
             configuration.saveSite = { writer.save($0) }
             if let volumeSizeLimit { configuration.store.volumeSizeLimit = volumeSizeLimit }
