@@ -255,10 +255,7 @@ extension VolumeAdmin {
                     let job: ListedJob?
                     do throws(JobFailure) {
                         // Both jobs can be repeated, so a new leader is simply asked again.
-                        job =
-                            kind == .decode && isForced
-                            ? try await cluster.decodeWithLoss(request, id)
-                            : try await cluster.perform(request, id)
+                        job = try await cluster.perform(request, id)
                     } catch {
                         throw CommandFailure("not \(kind.participle): \(error.text)")
                     }

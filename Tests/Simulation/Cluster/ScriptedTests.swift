@@ -140,8 +140,9 @@ import Testing
 
             var wasHealthy = false
             var hasAwaited = false
-            try world.wait(for: "the difference to be found") {
+            try world.wait(for: "the difference to be merged") {
                 guard let health = world.health(of: id) else { return false }
+                if world.contents(id, on: 0) == world.contents(id, on: 1) { return true }
                 if !hasAwaited, world.steps(of: id).contains("prepare") {
                     world.machines[1].server?.slowUntil = world.now + second
                 }
@@ -149,7 +150,7 @@ import Testing
                 hasAwaited =
                     hasAwaited
                     || (health.compatibilityCause == .fingerprints && health.set.isActive)
-                return health.has(.diverged)
+                return false
             }
             try world.expect(hasAwaited, "active members without fingerprints")
             try world.expect(!wasHealthy, "no healthy verdict meanwhile")

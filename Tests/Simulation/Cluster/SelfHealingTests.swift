@@ -34,8 +34,14 @@ import Testing
                 try world.machines[number].server?.volumes[id]?.commitCompaction()
             }
             let wanted = world.contents(id, on: 0)
+            world.machines[1].stop()
             world.recoverMasters(from: MasterState())
             world.machines[2].start()
+            try world.run(for: 20 * second)
+            try world.expect(world.lookup(id).map(\.number) == [0], "only the current replica")
+            let reply = try world.get(0, in: id, on: 2)
+            try world.expect([.found(.absent), .miss(404)].contains(reply), "no deleted file")
+            world.machines[1].start()
             try world.waitForOrder(id, on: [0, 1, 2])
             try world.expect(world.contents(id, on: 2) == wanted, "the current files")
         }
@@ -73,6 +79,52 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func oneForcedDecodeIncludesAReplicaThatReturns(isStale: Bool) {
+        World.play(racks: [3], hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: false), for: id)
+            try world.waitForOrder(id, on: [0, 1, 2])
+            world.machines[2].stop()
+            if isStale { try world.put(0, in: id, on: 0) }
+            for number in 1...2 { world.loseShards(of: id, on: number) }
+            try world.run(for: 20 * second)
+            try world.perform(.decode(force: true), for: id) {
+                guard world.machines[2].server == nil, world.steps(of: id).contains("rebase") else {
+                    return
+                }
+                world.machines[2].start()
+            }
+            try world.run(for: 30 * second)
+            let set = world.health(of: id)?.set
+            try world.expect(set?.isEncoded == false && set?.isWhole == true, "a plain volume")
+        }
+    }
+
+    @Test func aForcedDecodeKeepsShardsThatReturnBeforeItsEnd() {
+        World.play(racks: [4], hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 3, parity: 1), force: false), for: id)
+            try world.waitForOrder(id)
+            let members = world.holders(of: id)
+            guard let absent = (0..<4).first(where: { !members.contains($0) }) else { return }
+            world.machines[absent].stop()
+            world.loseShards(of: id, on: members[0])
+            try world.run(for: 20 * second)
+            let job = try world.perform(.decode(force: true), for: id) {
+                guard world.machines[absent].server == nil, world.steps(of: id).contains("verify")
+                else { return }
+                world.machines[absent].start()
+                // The job must last until the leader has heard of the shard.
+                for number in members {
+                    world.machines[number].server?.frozenUntil = world.now + second
+                }
+            }
+            try world.run(for: 30 * second)
+            try world.expect(job.state == .done && job.lostFiles > 0, "files that were given up")
+            try world.expect(world.health(of: id)?.set.unlistedShards.count == 3, "all shards")
+        }
+    }
+
     @Test func anUnopenableReplicaStaysWhileTheOtherOneIsDamaged() {
         World.play(racks: [2], repairDelay: .seconds(5), catching: [.verification]) { world in
             let id = try world.makeVolume(1, on: [0, 1])
@@ -89,6 +141,12 @@ import Testing
 }
 
 extension World {
+    fileprivate func loseShards(of id: VolumeID, on number: Int) {
+        for file in erasure.files(of: id) where file.machine === machines[number] {
+            erasure.lose(file)
+        }
+    }
+
     /// Kills the second server after only the first has applied a change, whose result it returns.
     fileprivate func interruptChange(of id: VolumeID, isDelete: Bool) throws -> [Content]? {
         let before = contents(id, on: 0)

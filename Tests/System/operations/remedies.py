@@ -529,9 +529,7 @@ def lost_shards(lab, ledger):
     encode(lab, ledger)
     with ledger.traffic():
         ledger.await_changes(40)
-    # A change in flight at the stop could leave an unlisted replica, which is another problem with its own remedy.
-    lose_shards(lab, 3)
-    with ledger.traffic():
+        lose_shards(lab, 3)
         lab.follow("volume decode -force", says="gives up whatever cannot be read of")
         lab.follow("restore -damaged")
         lab.end(ledger)

@@ -40,6 +40,26 @@ struct DecodingPlanner<Map: ClusterMap> {
         return job(rebasing: staying, force: force, then: completion(keeping: staying))
     }
 
+    /// Plans the rest of a forced decode, which includes the thin members that have returned meanwhile.
+    ///
+    /// Only the operator's job may give up files. If it ends early, the checker completes the decode
+    /// once no member is thin.
+    func restOfForcedDecode() throws(Obstacle) -> Job? {
+        if set.responsive.contains(where: { $0.base != nil }) { return try decodeWithLoss() }
+        // A new epoch excludes the missing members, whose thin replicas are then deleted when they return.
+        if !set.missing.isEmpty, set.row.mode == .epochs, set.hasSource,
+            set.responsive.count >= set.quorum
+        {
+            return Job(.decode, set, [.reconfigure(MemberChange()), .plan(.forcedDecoding)])
+        }
+        do {
+            return try decode(force: false)
+        } catch {
+            guard error.kind == .busy, set.missing.isEmpty else { return nil }
+            throw error
+        }
+    }
+
     /// Plans to give up the files that the shards cannot supply.
     private func decodeWithLoss() throws(Obstacle) -> Job {
         guard !planner.conditions.isWarmingUp else { throw Planner<Map>.warmingUp }
@@ -53,9 +73,10 @@ struct DecodingPlanner<Map: ClusterMap> {
                 for: "a full replica, beside the thin one on \(member.server.url),")
         }
         // Members whose base is lost may be unable to reconcile. Once they are full replicas they
-        // can, and the checker completes the decode.
+        // can, so the rest is planned then.
         let canComplete = (try? planner.requireRebasable(set)) != nil
-        let rest = canComplete ? completion(keeping: choose(among: set.members)) : []
+        let rest =
+            canComplete ? completion(keeping: choose(among: set.members)) : [.plan(.forcedDecoding)]
         let readersFirst = set.responsive.sorted { !$0.failsToReadObjects && $1.failsToReadObjects }
         return job(rebasing: readersFirst, force: true, then: rest)
     }
@@ -121,7 +142,7 @@ struct DecodingPlanner<Map: ClusterMap> {
         job.claims = thin.map {
             RoomClaim($0.rewrittenSize, on: $0.server.key, in: $0.directory, for: set)
         }
-        if !rest.isEmpty { job.replication = replication }
+        if rest != [.plan(.forcedDecoding)] { job.replication = replication }
         if set.isTiered { job.remark = TierFolder.pruneAdvice }
         if force { job.expectedShards = set.shardSets.flatMap(\.sources) }
         return job

@@ -40,8 +40,11 @@ struct EncodingDriver<Map: ClusterMap> {
         let change = pendingSetting()
         if let change, isDue(.replication) { return .needsSetting(change) }
         if let rebase = pendingRebase(without: nil), isDue(.rebase) { return rebase }
-        guard change == nil, set.isWhole, isDue(.retire) else { return .idle }
-        if !set.isEncoded, row.encodings.plainReplication != nil { return .needsDecode }
+        guard change == nil, isDue(.retire) else { return .idle }
+        // A thin replica without its shards must not rejoin first, or it would need another forced decode.
+        let isReady = set.isWhole || set.leftovers.contains(where: set.hasAbandonedBase)
+        if isReady, !set.isEncoded, row.encodings.plainReplication != nil { return .needsDecode }
+        guard set.isWhole else { return .idle }
         let unused = row.encodings.listed.map(\.encoding.id).filter { id in
             !set.members.contains { $0.base?.id == id }
                 && !set.isUsedByOutsider(id, planner.scheduler.notes[set.id])

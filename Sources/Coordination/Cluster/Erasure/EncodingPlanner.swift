@@ -256,6 +256,8 @@ struct EncodingPlanner<Map: ClusterMap> {
         switch goal {
         case .encoding(let ratio, let domain): return try encodeSparingly(ratio, domain)
         case .decoding: return try DecodingPlanner(planner: planner, set: set).decode(force: false)
+        case .forcedDecoding:
+            return try DecodingPlanner(planner: planner, set: set).restOfForcedDecode()
         case .vacuum: return try rewrite()
         case .diskType(let type):
             guard set.isActive else { throw Obstacle(.busy, "its replicas are being reconciled") }

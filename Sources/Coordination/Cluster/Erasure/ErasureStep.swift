@@ -75,6 +75,8 @@ package enum Goal: Sendable, Hashable {
     /// Writes new shards, by default for the failure domain that the volume has.
     case encoding(ShardRatio, FailureDomain? = nil)
     case decoding
+    /// Goes on with a decode that may give up files.
+    case forcedDecoding
     /// Moves the members that are on another disk type.
     case diskType(String)
     /// Encodes the volume anew if a member's garbage ratio exceeds the threshold.

@@ -29,6 +29,7 @@ extension Checker {
         }
         if set.isLive {
             recordExternalChanges(&row)
+            sidelineOutdatedMembers(&row)
             if hasExpired, !row.encodings.isEmpty {
                 // The leader's clock alone must not condemn shards, so a member has to confirm.
                 guard set.missing.contains(where: { $0.absence == .expired }) else { return nil }
@@ -92,6 +93,23 @@ extension Checker {
             row.restartAdoption()
         }
         return row
+    }
+
+    /// Keeps outdated replicas from serving while an adoption waits for further ones.
+    ///
+    /// They are members again for the reconfiguration that ends the adoption, which brings them up to date.
+    private mutating func sidelineOutdatedMembers(_ row: inout VolumeRow) {
+        guard row.stage == .adopting else { return }
+        note.lostEpochs.observe(set)
+        let sidelined = set.leftovers.map(\.directory).filter { row[$0] == .excluded }
+        guard set.members.count + sidelined.count < set.wanted else {
+            return sidelined.forEach { row.admit($0) }
+        }
+        guard let outdated = note.lostEpochs.older(among: set.members), !outdated.isEmpty else {
+            return
+        }
+        for directory in outdated.sorted() { row.recordStale(directory) }
+        row.endEpoch()
     }
 
     /// Keeps the role of a replica that was excluded while it changed its directory.

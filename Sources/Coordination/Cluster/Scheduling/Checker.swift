@@ -200,7 +200,7 @@ struct Checker<Map: ClusterMap> {
     /// They may be unable to reconcile from their lost base. An attempt during the job would void
     /// its directives, or go on without the member that is still thin.
     private var awaitsForcedDecode: Bool {
-        guard case .erasure(.rebase(_, .full(acceptsLoss: true))) = running?.steps.last
+        guard case .erasure(.rebase(_, .full(acceptsLoss: true))) = running?.step
         else { return false }
         return hasUnreadableBase && !set.responsive.contains(where: set.isActive)
     }
@@ -335,7 +335,9 @@ struct Checker<Map: ClusterMap> {
     private mutating func comparison() -> Job? {
         guard !set.members.isEmpty,
             let unknown = ReplicaEvidence(set).unproven.first(where: {
-                note.uniqueFiles(in: $0.directory, of: set) == nil
+                // An adoption has shown such a replica to be outdated, and will bring it up to date.
+                let isSidelined = set.row.stage == .adopting && set.row[$0.directory] == .excluded
+                return !isSidelined && note.uniqueFiles(in: $0.directory, of: set) == nil
             })
         else { return nil }
         var job = job(.compare, [.compare(unknown.directory)], load: .scan)

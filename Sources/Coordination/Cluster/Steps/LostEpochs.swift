@@ -40,6 +40,14 @@ struct LostEpochs: Sendable {
 
     /// Returns the members that a merge must leave out, or `nil` if they need an operator.
     func outdated(among members: [ObservedReplica], wanted: Int) -> Set<DirectoryID>? {
+        guard let outdated = older(among: members) else { return nil }
+        // With further members, the outdated ones may have taken changes without the others since.
+        let hadOthers = members.count > wanted || entries.count > members.count
+        return outdated.isEmpty || !hadOthers ? outdated : nil
+    }
+
+    /// Returns the members with an older epoch than an intact one, or `nil` if some epoch is unknown.
+    func older(among members: [ObservedReplica]) -> Set<DirectoryID>? {
         let stored = members.compactMap { member in
             entries[member.directory].flatMap {
                 $0.openID == member.status?.openID ? $0.stored : nil
@@ -51,9 +59,6 @@ struct LostEpochs: Sendable {
         guard epochs.allSatisfy({ $0.magnitude < epochLimit }) else { return nil }
         let intact = zip(members, epochs).filter { $0.0.status?.isIncomplete == false }
         guard let newest = intact.map(\.1).max() else { return nil }
-        let outdated = Set(zip(members, epochs).filter { $1 < newest }.map(\.0.directory))
-        // With further members, the outdated ones may have taken changes without the others since.
-        let hadOthers = members.count > wanted || entries.count > members.count
-        return outdated.isEmpty || !hadOthers ? outdated : nil
+        return Set(zip(members, epochs).filter { $1 < newest }.map(\.0.directory))
     }
 }

@@ -111,8 +111,8 @@ struct Reconfiguration: Sendable {
 
     private func adopt() async throws(StepError) {
         let fence = try await fenceReplicas()
-        guard let content = try await contentToAdopt(fence) else { return }
-        try await install(reconcile(fence, to: content), after: fence)
+        guard let reconciled = try await reconcileForAdoption(fence) else { return }
+        try await install(reconciled, after: fence)
     }
 
     private func renew() async throws(StepError) {
@@ -352,10 +352,10 @@ struct Reconfiguration: Sendable {
 
     // MARK: 2. Choose the content
 
-    /// Returns the content with which the members leave compatibility mode.
+    /// Makes the members equal, so that they can leave compatibility mode, and returns them.
     ///
     /// If they cannot, this reactivates them in that mode, and returns `nil`.
-    private func contentToAdopt(_ fence: Fence) async throws(StepError) -> ContentChoice.Content? {
+    private func reconcileForAdoption(_ fence: Fence) async throws(StepError) -> [Fenced]? {
         let members = fence.members
         let epoch = fence.epoch
         guard members.count == set.row.members.count,
@@ -373,16 +373,8 @@ struct Reconfiguration: Sendable {
                 differs = try await mayHaveUniqueFiles(one.replica, beside: two.replica, in: epoch)
             }
         }
-        guard differs else { return try await choice.choose(fence) }
-        let lost = try job.environment.withState { [id] scheduler, _, _ in
-            scheduler.notes[id]?.lostEpochs
-        }
-        if let outdated = lost?.outdated(among: members.map(\.replica), wanted: set.wanted) {
-            job.environment.log(
-                .info, "volume \(id): merging the replicas that the former masters left different")
-            // Calling it merged makes every member save what it loses.
-            return (try await choice.merge(fence, without: outdated).source, true)
-        }
+        guard differs else { return try await reconcile(fence, to: choice.choose(fence)) }
+        if let merged = try await mergeByLostEpochs(fence) { return merged }
         if !set.row.hasDiverged {
             job.environment.log(
                 .warning,
@@ -391,6 +383,26 @@ struct Reconfiguration: Sendable {
         }
         try await enterCompatibility(applying: MemberChange(), hasDiverged: true)
         return nil
+    }
+
+    /// Returns the merged members, or `nil` if they need an operator.
+    private func mergeByLostEpochs(_ fence: Fence) async throws(StepError) -> [Fenced]? {
+        let lost = try job.environment.withState { [id] scheduler, _, _ in
+            scheduler.notes[id]?.lostEpochs
+        }
+        guard let outdated = lost?.outdated(among: fence.members.map(\.replica), wanted: set.wanted)
+        else { return nil }
+        job.environment.log(
+            .info, "volume \(id): merging the replicas that the former masters left different")
+        do throws(StepError) {
+            let source = try await choice.merge(fence, without: outdated).source
+            // Calling it merged makes every member save what it loses.
+            return try await reconcile(fence, to: (source, true))
+        } catch {
+            // Shards or objects may be gone for good, and every retry would keep the members fenced.
+            guard error.kind == .failed else { throw error }
+            return nil
+        }
     }
 
     private func mayHaveUniqueFiles(
@@ -574,6 +586,10 @@ struct Reconfiguration: Sendable {
         let mode: VolumeMode = members.count == 1 && quorum == 1 ? .single : .epochs
         let directories = members.map(\.directory)
         let now = try job.environment.withState { _, _, conditions in conditions.wallSeconds }
+        let kept =
+            change.transition == .toPlain
+            ? ReturnedShards.encodings(
+                in: try job.currentReplicas(), members: members.map(\.replica), after: job.job) : []
         let row = try await job.update { row throws(StepError) in
             try requireSameMembers(row)
             guard row.epoch == epoch else {
@@ -588,12 +604,19 @@ struct Reconfiguration: Sendable {
             case nil: break
             }
             if let domain = change.domain { row.encodings.domain = domain }
+            row.encodings.listed.removeAll { kept.contains($0.encoding.id) }
             row.encodings.retire(change.retire.filter { row.encodings[$0] != nil })
             if change.transition == .toPlain { row.encodings.resumable = nil }
             row.resume(with: digest)
             row.commitMembers(
                 directories, unproven: unlisted, absorbed: absorbed.map(\.directory), mode: mode,
                 replication: change.replication)
+        }
+        if !kept.isEmpty {
+            let remark =
+                "its shards are kept, because some have returned that can supply the files given up"
+            job.updateJob { $0.remark = remark }
+            job.environment.log(.warning, "volume \(id): \(remark)")
         }
         job.updateNote { note in
             note.failing = []

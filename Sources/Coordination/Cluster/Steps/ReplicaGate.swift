@@ -131,7 +131,12 @@ struct ReplicaGate {
         guard set.areAllMembersDamaged else { return }
         let mirror = Reconciliation(
             .mirror, sources: set.members.compactMap { $0.peer() }, savesDisplaced: true)
-        try await job.reconcile(replica, by: mirror, in: epoch)
+        do throws(StepError) {
+            try await job.reconcile(replica, by: mirror, in: epoch)
+        } catch {
+            // A replica without its base cannot read every file, and would never be deleted.
+            guard error.kind == .failed, set.hasDoubtfulBase(replica) else { throw error }
+        }
     }
 
     /// Begins an epoch in which to fence the non-member in `directory`.

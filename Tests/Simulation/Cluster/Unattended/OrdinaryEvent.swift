@@ -1,3 +1,4 @@
+import Allocation
 import Glibc
 import Model
 import Locks
@@ -14,12 +15,14 @@ enum OrdinaryEvent: CaseIterable {
     case diskHiccups
     /// The server restarts, and finds the start of its data files zeroed.
     case firstBlocksAreLost
+    /// The machine crashes, and has had the only master's state, which `weed raft adopt` replaces.
+    case masterIsLost
 
     /// Whether the server goes on running with replicas that it cannot write to.
     var isDegradation: Bool { self == .diskFills || self == .diskTurnsReadOnly }
 
     /// The time within which a volume with two other members takes changes again.
-    var pauseLimit: Ticks { (self == .powerCut ? 60 : 15) * second }
+    var pauseLimit: Ticks { (self == .powerCut || self == .masterIsLost ? 60 : 15) * second }
 
     func begin(on machine: Machine) {
         let world = machine.world
@@ -44,6 +47,10 @@ enum OrdinaryEvent: CaseIterable {
             machine.stop()
             for id in ids { machine.loseFirstBlock(of: id) }
             machine.start(after: second)
+        case .masterIsLost:
+            machine.crash()
+            world.recoverMasters(from: MasterState())
+            machine.start(after: world.pick(1...8) * second)
         case .diskFills:
             _ = machine.server?.space.close("the disk is full")
             let hasNoByteLeft = world.chance(50)

@@ -36,7 +36,7 @@ final class UnattendedCluster: @unchecked Sendable {
                         world.pick(from: Work.allCases) ?? .move, on: world.pick(from: ids) ?? 1)
                 }
                 // Power cuts have the most variants, so they get half of the seeds.
-                let events = OrdinaryEvent.allCases + Array(repeating: .powerCut, count: 6)
+                let events = OrdinaryEvent.allCases + Array(repeating: .powerCut, count: 7)
                 try survive(events[Int(world.seed) % events.count])
             } catch {
                 world.fail(24, "\(error)")
@@ -163,9 +163,9 @@ final class UnattendedCluster: @unchecked Sendable {
                 of: ids, "lost first blocks", within: Self.repairDelay + Self.workTime)
             return try requireChanges(in: ids, 24, "after lost first blocks")
         }
-        if event == .diskHiccups {
-            try requireChanges(in: ids, 24, "after a disk error")
-            return try requireHealth(of: ids, "a disk error")
+        if event == .diskHiccups || event == .masterIsLost {
+            try requireChanges(in: ids, 24, "after \(event)")
+            return try requireHealth(of: ids, "\(event)")
         }
         if world.chance(70) {
             try interfere(sparing: machine)
