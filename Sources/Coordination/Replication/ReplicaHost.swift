@@ -502,7 +502,7 @@ package final class ReplicaHost: Sendable {
             status.wasActive = file.wasActive
             status.storedEpoch = file.epoch
             status.hasUsedEpochs = file.hasUsedEpochs
-            status.hasPeers = !file.peers.isEmpty
+            status.peers = PeerSummary(file.peers)
             status.goal = ProtectionGoal(stored: file.goal)
             if file.directory != environment.directoryID(of: volume).stableHash {
                 status.movedFrom = file.directory

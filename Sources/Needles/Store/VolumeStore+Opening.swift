@@ -329,10 +329,15 @@ extension Volume {
             throw NeedleError(error)
         }
         do throws(NeedleError) {
-            return try open(
+            let volume = try open(
                 paths: paths, environment: environment, diskID: diskID, diskType: diskType,
                 indexes: hasNoIndex ? [] : nil, hasNoIndex: hasNoIndex
             ).0
+            // An empty volume that only a restart would make writable is worse than none.
+            guard volume.state.withLock({ $0.restrictions.isFaulted }) else { return volume }
+            volume.release()
+            for number in paths.indexGenerations() { paths.removeIndex(number) }
+            throw .io("\(paths.data) could not be synced: check its disk")
         } catch {
             // Leave no files that the next start would serve.
             try? environment.disk.remove(paths.data)

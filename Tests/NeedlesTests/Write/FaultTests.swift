@@ -148,6 +148,17 @@ import Testing
         again.close()
     }
 
+    @Test func aVolumeThatCannotBeSyncedIsNotCreated() throws {
+        let disk = FaultyDisk()
+        let bench = Bench(disk: disk)
+        disk.fail(.sync, ".dat", code: EIO, forever: true)
+        #expect(throws: NeedleError.self) { try bench.create() }
+        disk.heal()
+        let volume = try bench.create()
+        try volume.put(1, [1])
+        volume.close()
+    }
+
     @Test func aFileThatKeepsFailingIsTriedLessAndLessOften() throws {
         let (disk, bench, volume) = try make()
         var pauses: [Int] = []

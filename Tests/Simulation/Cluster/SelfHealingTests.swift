@@ -47,6 +47,34 @@ import Testing
         }
     }
 
+    @Test(arguments: [[0, 1], [0, 2], [1, 2]]) func newMastersWaitForTheReplicasThatWentOn(
+        first: [Int]
+    ) {
+        World.play(racks: [4], repairDelay: .seconds(5)) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            for number in 0...1 {
+                world.machines[number].stop()
+                try world.wait(for: "a repair") {
+                    world.lookup(id).count == 2 && world.health(of: id)?.isHealthy == true
+                }
+                try world.run(for: 10 * second)
+                try world.delete(number, in: id, on: world.holders(of: id)[0])
+            }
+            let wanted = world.contents(id, on: 2)
+            for number in 2...3 { world.machines[number].stop() }
+            world.recoverMasters(from: MasterState())
+            for number in first { world.machines[number].start() }
+            try world.run(for: 60 * second)
+            try world.expect(world.health(of: id)?.isHealthy == false, "no healthy verdict")
+            for machine in world.machines { machine.start() }
+            try world.wait(for: "the current replicas to use epochs") {
+                world.register.catalog[id]?.mode == .epochs
+                    && world.lookup(id).map(\.number) == [2, 3]
+            }
+            try world.expect(world.contents(id, on: 3) == wanted, "the current files")
+        }
+    }
+
     @Test func newMastersLeaveKnownDifferencesToAnOperator() {
         World.play(racks: [2]) { world in
             let id = try world.makeVolume(1, on: [0, 1])

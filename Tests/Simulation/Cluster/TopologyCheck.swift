@@ -87,7 +87,7 @@ extension ReplicaStatus {
         var status = self
         status.wasActive = false
         status.hasUsedEpochs = false
-        status.hasPeers = false
+        status.peers = PeerSummary()
         status.storedEpoch = 0
         status.movedFrom = 0
         status.goal = nil

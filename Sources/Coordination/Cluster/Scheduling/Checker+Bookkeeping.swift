@@ -95,21 +95,29 @@ extension Checker {
         return row
     }
 
-    /// Keeps outdated replicas from serving while an adoption waits for further ones.
+    /// Keeps outdated replicas from serving, and from ending an adoption that must wait for newer ones.
     ///
-    /// They are members again for the reconfiguration that ends the adoption, which brings them up to date.
+    /// Those that the volume needs are members again for the reconfiguration that brings them up to date.
     private mutating func sidelineOutdatedMembers(_ row: inout VolumeRow) {
         guard row.stage == .adopting else { return }
         note.lostEpochs.observe(set)
-        let sidelined = set.leftovers.map(\.directory).filter { row[$0] == .excluded }
-        guard set.members.count + sidelined.count < set.wanted else {
-            return sidelined.forEach { row.admit($0) }
+        let sidelined = set.leftovers.filter { row[$0.directory] == .excluded }
+        let all = set.members + sidelined
+        let order = note.lostEpochs.order(of: all)
+        // Without the epochs, as after an election, the comparison of the members has to decide.
+        let outdated = (order?.outdated ?? sidelined.map(\.directory)).sorted()
+        let places = set.wanted - (all.count - outdated.count)
+        let isEnough = all.count >= set.wanted && (order?.isComplete ?? true)
+        let needed = outdated.prefix(isEnough ? max(0, places) : 0)
+        let members = Set(row.members)
+        for directory in all.map(\.directory) {
+            if outdated.contains(directory), !needed.contains(directory) {
+                row.recordStale(directory)
+            } else if row[directory] == .excluded {
+                row.admit(directory)
+            }
         }
-        guard let outdated = note.lostEpochs.older(among: set.members), !outdated.isEmpty else {
-            return
-        }
-        for directory in outdated.sorted() { row.recordStale(directory) }
-        row.endEpoch()
+        if Set(row.members) != members { row.endEpoch() }
     }
 
     /// Keeps the role of a replica that was excluded while it changed its directory.

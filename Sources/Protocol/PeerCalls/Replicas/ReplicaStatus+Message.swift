@@ -21,7 +21,7 @@ extension ReplicaStatus {
         }
         standby = message.standby
         hasUsedEpochs = message.hasUsedEpochs_p
-        hasPeers = message.remembersPeers
+        peers = PeerSummary(bits: message.peerSummary)
         history = ReplicaHistory(firstWrite: message.firstWrite, formerSize: message.formerSize)
         history.deletes = DeleteLog(numbers: message.deletes)
         goal = ProtectionGoal(stored: UInt16(clamping: message.goal))
@@ -56,7 +56,7 @@ extension ReplicaStatus {
             $0.keepsReplicaFile = true
             $0.wasActive = wasActive
             $0.hasUsedEpochs_p = hasUsedEpochs
-            $0.remembersPeers = hasPeers
+            $0.peerSummary = peers.bits
             $0.storedEpoch = storedEpoch
             $0.movedFrom = movedFrom
             $0.firstWrite = history.firstWrite

@@ -80,8 +80,8 @@ package struct ReplicaStatus: Sendable, Hashable {
     /// Whether the replica has shared an epoch with others, and has acknowledged no change in an
     /// epoch after ``storedEpoch``; releases up to 0.4 do not sync every epoch, and never set this.
     package var hasUsedEpochs = false
-    /// Whether the replica remembers other members, which an activation in compatibility mode ends.
-    package var hasPeers = false
+    /// The other members of the stored epoch; an activation in compatibility mode leaves none.
+    package var peers = PeerSummary()
     /// The goal of the last activation; `nil` for a plain volume.
     package var goal: ProtectionGoal?
     /// The last epoch in which the replica was a member, plus the catalog's id; 0 if none is

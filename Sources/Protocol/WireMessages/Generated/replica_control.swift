@@ -35,7 +35,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
     public var objectFault: UInt32 = 0
     public var objectError = ""
     public var deletes: [UInt64] = []
-    public var remembersPeers = false
+    public var peerSummary: UInt64 = 0
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -66,7 +66,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         case 26: try reader.read(&objectFault)
         case 27: try reader.read(&objectError)
         case 28: try reader.read(&deletes)
-        case 29: try reader.read(&remembersPeers)
+        case 29: try reader.read(&peerSummary)
         default: reader.keep()
         }
     }
@@ -97,7 +97,7 @@ public struct VolumeServerPb_ReplicaStatus: WireMessage {
         writer.write(26, objectFault)
         writer.write(27, objectError)
         writer.write(28, deletes)
-        writer.write(29, remembersPeers)
+        writer.write(29, peerSummary)
     }
 }
 
