@@ -16,7 +16,7 @@ package final class DisplacedRecords: Sendable {
     /// Prepares to save records of `volume`; the first save creates the file.
     package init(_ volume: Volume) { self.volume = volume }
 
-    /// Durably saves the live records of `keys`, except records with a corrupt header.
+    /// Durably saves the live records of `keys`, except those with a corrupt header or in a lost base.
     ///
     /// Blocks.
     ///
@@ -27,12 +27,21 @@ package final class DisplacedRecords: Sendable {
             for key in keys {
                 guard let (generation, entry) = try volume.locateRepairing(key), !entry.isDeleted
                 else { continue }
-                try generation.data.skippingBadSectors { source throws(NeedleError) in
-                    guard let header = try source.header(at: entry.offset), header.id == key,
-                        header.size == entry.size
-                    else { return }
-                    try disk { () throws(DiskError) in try append(entry, of: source, to: &saved) }
-                    count += 1
+                do throws(NeedleError) {
+                    try generation.data.skippingBadSectors { source throws(NeedleError) in
+                        guard let header = try source.header(at: entry.offset), header.id == key,
+                            header.size == entry.size
+                        else { return }
+                        try disk { () throws(DiskError) in try append(entry, of: source, to: &saved)
+                        }
+                        count += 1
+                    }
+                } catch {
+                    // The shards keep that record if they ever return, and the replica must not wait for them.
+                    guard generation.data.isInBase(entry),
+                        generation.data.thin?.base.isInOutage == false,
+                        (try? generation.data.read(key, entry)) == nil
+                    else { throw error }
                 }
             }
             guard count > 0, let file = saved.file else { return 0 }

@@ -128,6 +128,23 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func lostShardsDoNotPreventAMergeAfterARestart(isDelete: Bool) {
+        World.play(racks: [3], hasErasure: true) { world in
+            let id = try world.makeVolume(1, on: [0, 1])
+            try world.perform(.encode(ShardRatio(data: 2, parity: 1), force: false), for: id)
+            try world.waitForOrder(id, on: [0, 1, 2])
+            _ = try world.interruptChange(of: id, isDelete: isDelete)
+            try world.run(for: 10 * millisecond)
+            for machine in world.machines { machine.stop() }
+            for number in 1...2 { world.loseShards(of: id, on: number) }
+            for machine in world.machines { machine.start() }
+            try world.run(for: 30 * second)
+            try world.expect(
+                world.lookup(id).count == 3 && world.health(of: id)?.set.isActive == true,
+                "three members")
+        }
+    }
+
     @Test func aForcedDecodeKeepsShardsThatReturnBeforeItsEnd() {
         World.play(racks: [4], hasErasure: true) { world in
             let id = try world.makeVolume(1, on: [0, 1])
