@@ -98,6 +98,8 @@ final class Ledger {
             if isBlank || forwardsReads, promise(key, of: id)?.restored.contains(disk) == true {
                 continue
             }
+            // The tombstone in an older snapshot is that of an earlier delete.
+            if promise(key, of: id)?.predating.contains(disk) == true { continue }
             volumes[id]?.keys[key].promise?.holders.insert(disk)
         }
     }
