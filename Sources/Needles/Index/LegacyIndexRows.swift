@@ -51,7 +51,11 @@ public struct LegacyIndexRows: Sendable {
         width = (wanted ?? volume.offsetWidth ?? .four).rowBytes
         forgotten = (counts.deletes, counts.deletedBytes)
         var rows = counts.files + counts.deletes
-        if place > 0, let header = try generation.data.header(at: place) {
+        // A bad sector at the end must not keep the only replica from being copied.
+        let header = try generation.data.skippingBadSectors { data throws(NeedleError) in
+            place > 0 ? try data.header(at: place) : nil
+        }
+        if let header {
             var entry = newer[header.id]
             if entry == nil { entry = try generation.index.lookup(header.id) }
             if let (write, delete) = entry.map({ LegacyIndexRows.rows(header.id, $0) }) {

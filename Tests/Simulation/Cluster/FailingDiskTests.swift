@@ -145,6 +145,22 @@ import Testing
         }
     }
 
+    @Test func aSingleReplicaWhoseLastRecordBeginsInABadSectorCanMoveTwice() {
+        World.play(racks: [2], seeds: 1...1) { world in
+            world.oracle.padding = 10_000
+            let id = try world.makeVolume(0, on: [0])
+            let isSpoiled = world.machines[0].server?.outage.spoilSector(of: 4, in: id)
+            try world.expect(isSpoiled == true, "a bad sector")
+            for target in [1, 0] {
+                let job = try world.perform(.move(from: nil, to: nil), for: id)
+                try world.expect(job.state == .done, "a move, not \(job.error)")
+                try world.waitForOrder(id, on: [target])
+                let wanted: [Content] = [.file(0), .file(1), .file(2), .damaged, .damaged]
+                try world.expect(world.contents(id, on: target) == wanted, "the readable files")
+            }
+        }
+    }
+
     @Test func aForcedDecodeGivesUpFilesInABadSector() {
         World.play(racks: [3], seeds: 1...1, hasErasure: true) { world in
             world.oracle.padding = 10_000
