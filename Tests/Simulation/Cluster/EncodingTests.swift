@@ -169,11 +169,16 @@ import Testing
     @Test func membersThatCannotReconcileWaitForAForcedDecode() {
         play { world, id in
             try world.complete(Self.encode, for: id)
-            for machine in world.machines[1...] { machine.takeBackup() }
-            try world.put(0, in: id, on: 0)
-            for machine in world.machines { machine.stop() }
-            for number in 1...2 { try world.restoreSnapshot(on: number) }
-            world.machines[0].start()
+            // Only the shards could undo this unfinished delete.
+            world.network.block(from: 1, to: 0, until: world.now + 100 * millisecond)
+            if let server = world.machines[1].server {
+                world.change(0, of: id, on: server, isDelete: true) { _ in }
+            }
+            try world.wait(for: "the delete") {
+                [1, 2].allSatisfy { world.contents(id, on: $0)?[0] == .absent }
+            }
+            world.machines[1].stop()
+            world.machines[1].start()
             for file in world.shards[id].files { world.erasure.lose(file) }
             try world.wait(for: "a failed reconciliation") {
                 world.leader?.scheduler.notes[id]?.errors[.reconfigure] != nil
