@@ -57,6 +57,10 @@ struct HeartbeatComposer {
             $0.dataCenter = report.dataCenter
             $0.rack = report.rack
             $0.hostID = report.hostID
+            if let disk = report.ownDisk {
+                $0.diskDevice = disk.device
+                $0.diskHoldsMaster = disk.holdsMaster
+            }
             $0.usesObjectStore = report.hasObjectStore
             // SeaweedFS tools expect the id `ip:port`, which the master uses if this field is
             // empty.

@@ -47,6 +47,7 @@ extension ClusterReport {
         if let serversUp, let serversDown {
             lines.append("Volume servers:  \(count(up: serversUp, down: serversDown))")
         }
+        if let survives { lines.append("Data survives:   \(survives)") }
         if let buckets, let gateways {
             let limited = bucketsWithoutSpare ?? 0
             let limit = " (writes to \(limited) can stop while one server is off)"
@@ -102,7 +103,8 @@ extension ClusterReport {
 
     private var serverTable: TextTable {
         var table = TextTable(
-            "VOLUME SERVER", "DATA CENTER", "RACK", "VOLUMES#", "SHARDS#", "SLOTS#", "FREE#",
+            "VOLUME SERVER", "DISK", "DATA CENTER", "RACK", "VOLUMES#", "SHARDS#", "SLOTS#",
+            "FREE#",
             "CAPACITY#",
             "OLDEST SCRUB", "STATE", "VERSION")
         for server in servers ?? [] {
@@ -110,11 +112,13 @@ extension ClusterReport {
                 server.diskBytes > 0 ? Quantity.size(bytes) : ""
             }
             table.add(
-                server.address, server.dataCenter, server.rack, "\(server.volumes)",
+                server.address, server.directory ?? "", server.dataCenter, server.rack,
+                "\(server.volumes)",
                 server.shards.flatMap { $0 > 0 ? "\($0)" : nil } ?? "",
                 "\(server.maxVolumes)", size(server.freeBytes), size(server.diskBytes),
                 Self.ago(server.scrubbedAt), Self.label(server.state), server.version ?? "unknown")
         }
+        table.omitIfBlank("DISK")
         table.omitIfBlank("SHARDS#")
         return table
     }

@@ -11,6 +11,7 @@ enum VolumeAdmin {
     static func commands(_ checkBuckets: @escaping BucketCheck) -> [Command] {
         [
             List.command, Files.command, Verify.command, Mark.command, Replication.command,
+            Degrade.command,
             Grow.command, Vacuum.command, Coding.encodeCommand, Coding.tierCommand,
             Coding.decodeCommand(checkBuckets), Move.command,
             Balance.command.alias(from: "weed cluster"), Repair.command,

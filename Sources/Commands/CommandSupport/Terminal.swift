@@ -31,6 +31,10 @@ package enum Terminal {
     /// Once ``writeJSON()`` has been called, the line is printed as a JSON log entry with the given
     /// `level`.
     package static func error(_ text: String, _ level: Logger.Level = .info) {
+        var text = text
+        if let source = source.withLock({ $0 }), text.hasPrefix("weed: ") {
+            text = "weed: \(source): \(text.dropFirst(6))"
+        }
         guard isJSON.load(ordering: .relaxed) else {
             return draw(Journal.marked(text, level) + "\n")
         }
@@ -38,6 +42,10 @@ package enum Terminal {
         Logger(label: "weed", isJSON: true).log(
             level, String(words.hasPrefix("weed: ") ? words.dropFirst(6) : words))
     }
+
+    /// Names this process in its messages, because it shares standard error with others.
+    package static func name(source name: String) { source.withLock { $0 = line(name) } }
+    private static let source = Mutex<String?>(nil)
 
     /// Switches standard error to JSON log records, to match a server's `-log_json`.
     package static func writeJSON() { isJSON.store(true, ordering: .relaxed) }

@@ -58,6 +58,7 @@ package enum Weed {
     package static func main() {
         let arguments = ProcessSetup.arguments
         if arguments == [ImageWorker.argument] { Glibc.exit(ImageWorker.run()) }
+        if let path = ProcessSetup.ownDisk { DiskServer.attach(path) }
         Terminal.prepare()
         ProcessSetup.prepare()
         ProcessSetup.prepareHeap()
@@ -122,7 +123,9 @@ package enum Weed {
                     ProcessSetup.prepareServer()
                 }
                 if !(task is VersionCommand) { try ProcessSetup.checkLibraries() }
-                for note in notes { Terminal.error("weed: \(note)", .warning) }
+                for note in notes where ProcessSetup.ownDisk == nil {
+                    Terminal.error("weed: \(note)", .warning)
+                }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
                 try Omissions.checking(task.run)
             }

@@ -122,6 +122,7 @@ extension ReplicaHost {
             state.status.phase = .fenced
             if resetsChanges { state.status.hasUnreplicatedChanges = false }
             state.standby?.reason = ""
+            state.standby?.servesReads = false
         }
         await replica.drain()
         let volume = replica.volume

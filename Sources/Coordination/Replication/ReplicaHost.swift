@@ -415,7 +415,9 @@ package final class ReplicaHost: Sendable {
             return .remembered(members, epoch: state.stampEpoch)
         }
         guard let standby = state.standby else { return nil }
-        if standby.isMember, standby.witnesses.isEmpty { return hasLeft ? nil : .unconfirmed }
+        if standby.isMember, standby.witnesses.isEmpty {
+            return hasLeft ? nil : standby.servesReads ? .local : .unconfirmed
+        }
         return .witnesses(standby.witnesses, isMember: standby.isMember)
     }
 

@@ -20,12 +20,15 @@ extension Topology {
             (replication.sameRack, "volume servers in one rack"),
         ].filter { $0.0 > 0 }.map { "\($0.0 + 1) \($0.1)" }
         let centers = Set(known.values.map(\.dataCenter)).count
+        let disks =
+            known.count == 1 && replication.copies == 1 + replication.sameRack
+            ? ". One machine keeps copies on different disks with `weed server -eachDisk`" : ""
         return """
             replication \(replication) needs \(needs.joined(separator: " and ")), but the cluster \
             has \(Quantity.count(known.count, "volume server")) in \
             \(Quantity.count(Set(known.values).count, "rack")) and \
             \(Quantity.count(centers, "data center")). Choose another replication, or add volume \
-            servers with a suitable -dataCenter and -rack
+            servers with a suitable -dataCenter and -rack\(disks)
             """
     }
 

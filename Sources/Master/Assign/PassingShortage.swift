@@ -59,6 +59,11 @@ struct PassingShortage {
         if expectsOwnServer, topology.servers.isEmpty {
             return "the volume server has not connected yet"
         }
+        if let lost = servers.first(where: \.lacksOwnDisk),
+            servers.count(where: { !$0.lacksOwnDisk }) < layout.replication.copies
+        {
+            return "the disk of \(lost.path(0)) at \(lost.url) is out of service"
+        }
         for server in servers {
             if server.isLeaving { return "\(server.url) is stopping" }
             if server.isSilent { return "\(server.url) is not responding" }

@@ -3,6 +3,7 @@ import Cluster
 import Model
 
 /// Decides whether new files and buckets go on with one replica fewer, because a server is away.
+/// The last of a machine's ``DiskServers`` goes on alone, but only after an operator's command.
 ///
 /// The volumes keep their setting, so they get that replica when the server returns.
 struct ReducedPlacement {
@@ -12,6 +13,7 @@ struct ReducedPlacement {
     /// The setting by which new volumes are placed, or `nil` unless an absent server rules out the full one.
     var placement: ReplicaPlacement? {
         let full = layout.replication
+        if full.copies > 1, isDegraded, topology.whyImpossible(full) == nil { return .single }
         guard topology.allowsFewerReplicas, topology.catalog.isEnabled,
             let reduced = full.withOneFewer
         else { return nil }
@@ -24,6 +26,14 @@ struct ReducedPlacement {
             !unlinked.isEmpty || shortage.serverCause != nil, topology.whyImpossible(full) == nil
         else { return nil }
         return reduced
+    }
+
+    private var isDegraded: Bool {
+        guard topology.servers.values.contains(where: \.lacksOwnDisk) else { return false }
+        let disks = DiskServers(topology)
+        // A reduction for two replicas can only have begun with that command, which spares reading all rows.
+        let hasBegun = layout.replication.copies == 2 && topology.reducedLayouts[layout] != nil
+        return hasBegun ? disks.hasOneLeft : disks.isDegraded
     }
 }
 

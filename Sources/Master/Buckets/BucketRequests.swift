@@ -120,7 +120,9 @@ struct BucketRequests {
                     let shortage = PassingShortage(shared, layout: plan.layout)
                     return shortage.cause ?? shortage.unlinkedServers.values.min()
                 }
-                let reason = cause ?? error.text.split(separator: "\n").joined(separator: "; ")
+                let reason =
+                    cause ?? core.topology.whyImpossible(plan.layout.replication)
+                    ?? error.text.split(separator: "\n").joined(separator: "; ")
                 throw BucketError(
                     cause == nil ? .full : .unavailable, "no volume can be added: \(reason)")
             }

@@ -133,6 +133,10 @@ struct HeartbeatReader {
         identity.dataCenter = message.dataCenter
         identity.rack = message.rack
         identity.hostID = message.hostID
+        if message.hasDiskDevice {
+            identity.ownDisk = OwnDisk(
+                device: message.diskDevice, holdsMaster: message.diskHoldsMaster)
+        }
         identity.hasObjectStore = message.usesObjectStore
         identity.directories = Set(message.locationUuids.filter { !$0.isEmpty })
         identity.disks = message.locationUuids

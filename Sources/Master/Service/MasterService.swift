@@ -174,15 +174,16 @@ public final class MasterService: Sendable {
         return lines
     }
 
+    /// Whether the cluster has other masters, which go on when this one stops.
+    package var hasPeers: Bool { core.consensus.raftStatus.membership.members.count > 1 }
+
     /// Transfers leadership if this master is the leader, and then stops this master's Raft node.
     ///
     /// From then until shutdown, this master forwards requests that need the leader. This method is
     /// idempotent.
     public func handOver() async {
         // The next leader must not wait for a volume server that has just left, as this machine's has.
-        if core.consensus.raftStatus.membership.members.count > 1 {
-            await core.executor?.awaitDirectoryRows(within: .milliseconds(500))
-        }
+        if hasPeers { await core.executor?.awaitDirectoryRows(within: .milliseconds(500)) }
         await core.consensus.shutdown(
             grace: MasterService.handOverTime + min(core.extraWait, MasterService.slowHandOverTime))
     }

@@ -13,6 +13,7 @@ package struct ServerNode: ProtocolPeer {
     package private(set) var dataCenter: String
     package private(set) var rack: String
     private var hostID = ""
+    package private(set) var ownDisk: OwnDisk?
     private var hasObjectStore = false
     /// The persistent ids of the usable data directories.
     private(set) var directories: Set<String> = []
@@ -113,6 +114,12 @@ package struct ServerNode: ProtocolPeer {
 
     package var isSilent: Bool { silentSeconds >= ServerNode.silenceLimit }
 
+    /// Whether this is a disk server whose disk is out of service.
+    package var lacksOwnDisk: Bool { ownDisk != nil && directories.isEmpty }
+
+    /// The directory of a disk server, by which an operator knows it.
+    package var ownPath: String? { ownDisk == nil ? nil : path(0) }
+
     /// The names under which the catalog knows the server's directories.
     var directoryNames: [String] { directories.isEmpty ? [id] : directories.sorted() }
 
@@ -149,7 +156,9 @@ package struct ServerNode: ProtocolPeer {
         }
         let hasNewDisks =
             disks != server.disks || (!heartbeat.paths.isEmpty && paths != heartbeat.paths)
-        let hasNewAbilities = level != heartbeat.level || hasObjectStore != server.hasObjectStore
+        let hasNewAbilities =
+            level != heartbeat.level || hasObjectStore != server.hasObjectStore
+            || ownDisk != server.ownDisk
         if changed || hasNewDisks || hasNewAbilities || hostID != server.hostID {
             areFactsStale = true
         }
@@ -159,6 +168,7 @@ package struct ServerNode: ProtocolPeer {
         directories = server.directories
         disks = server.disks
         hostID = server.hostID
+        ownDisk = server.ownDisk
         hasObjectStore = server.hasObjectStore
         // Heartbeats with another cluster's id were already rejected.
         if !heartbeat.topologyID.isEmpty { isKnown = true }
@@ -228,7 +238,8 @@ package struct ServerNode: ProtocolPeer {
             isSilent: isSilent, peerFailures: condition.peerFailures,
             nearlyFull: zip(UInt32(0)..., diskIDs).compactMap {
                 rooms[$0]?.isNearlyFull == true ? $1 : nil
-            }, hasObjectStore: hasObjectStore, damagedVolumes: condition.damagedVolumes)
+            }, hasObjectStore: hasObjectStore, damagedVolumes: condition.damagedVolumes,
+            isDiskServer: ownDisk != nil)
     }
 
     // MARK: Slots

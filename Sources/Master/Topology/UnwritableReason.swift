@@ -110,7 +110,13 @@ extension Topology {
             return .twiceOnServer(server: member.server.url, directories: directories)
         }
         if set.isAssignable { return nil }
-        if reducedLayouts[LayoutKey(first.info)] != nil, set.isAssignableWithOneFewer { return nil }
+        var layout = LayoutKey(first.info)
+        layout.replication = set.row.layoutReplication
+        if reducedLayouts[layout] != nil,
+            set.isAssignableWithOneFewer || (set.isAssignableAlone && DiskServers(self).hasOneLeft)
+        {
+            return nil
+        }
         let urls = members.map(\.server.url)
         if !set.isWhole {
             return .missingReplicas(have: urls, want: max(set.wanted, set.row.members.count))

@@ -72,6 +72,11 @@ final class Inventory: Sendable {
     ///
     /// Call this before ``begin(_:ids:)``.
     func refusal(toCreate path: String) -> String? {
+        absence(above: path) ?? MountTable.refusal(toCreate: path)
+    }
+
+    /// Returns an error message if `path` is, or is inside, a missing directory that was in use.
+    fileprivate func absence(above path: String) -> String? {
         let wanted = (absolutePath(path) + "/").utf8
         for (directory, own) in zip(configuration.directories, state.withLock { $0.records }) {
             let recalled = configuration.recalledDirectories.filter { $0.path == directory.path }
@@ -88,7 +93,7 @@ final class Inventory: Sendable {
                 + "\(record.volumes.map(\.id).listed()); mount its disk, or create it empty to start "
                 + "without them"
         }
-        return MountTable.refusal(toCreate: path)
+        return nil
     }
 
     /// Loads the known missing volumes at startup, and detects newly missing ones.
@@ -323,6 +328,12 @@ extension VolumeStore {
         -> String?
     {
         Inventory(configuration, logger: .silent).refusal(toCreate: path)
+    }
+
+    /// Returns whether a directory is missing, although the other ones remember it.
+    package static func hasUsed(missing path: String, _ configuration: StoreConfiguration) -> Bool {
+        !configuration.disk.exists(path)
+            && Inventory(configuration, logger: .silent).absence(above: path) != nil
     }
 
     /// The volumes that disappeared with a directory and are not known to be recovered.

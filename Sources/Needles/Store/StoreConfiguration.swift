@@ -91,6 +91,10 @@ public struct StoreConfiguration: Sendable {
     package var recalledDirectories: [DirectoryRecord] = []
     /// The directory of a master in the same process, which also keeps the ``RunCounts``.
     package var masterDirectory: String?
+    /// Why the store's only directory must not be touched.
+    ///
+    /// The store then opens without volumes, and keeps its own files in ``masterDirectory``.
+    package var obstacle: String?
 
     /// Creates a configuration with default settings.
     public init(directories: [Directory]) {

@@ -1,3 +1,4 @@
+import Log
 import Platform
 
 /// A volume directory that was successfully locked, identified and listed.
@@ -70,9 +71,7 @@ struct UsableDirectory {
         let path = directory + "/vol_dir.uuid"
         let disk = PosixDisk()
         do throws(DiskError) {
-            let bytes = try disk.readFile(path, limit: 4096)
-            let text = String(decoding: bytes.prefix { $0 > 0x20 }, as: UTF8.self)
-            if text.count == 36 { return text }
+            if let id = try storedID(in: directory) { return id }
         } catch {
             guard error.isNotFound else { throw NeedleError(error) }
         }
@@ -84,13 +83,36 @@ struct UsableDirectory {
         return uuid
     }
 
+    /// Returns `nil` if `vol_dir.uuid` is malformed.
+    fileprivate static func storedID(in directory: String) throws(DiskError) -> String? {
+        let bytes = try PosixDisk().readFile(directory + "/vol_dir.uuid", limit: 4096)
+        let text = String(decoding: bytes.prefix { $0 > 0x20 }, as: UTF8.self)
+        return text.count == 36 ? text : nil
+    }
+
     /// Returns a random UUID of version 4, in its text form.
-    private static func randomUUID() -> String {
+    static func randomUUID() -> String {
         var bytes = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
         bytes[6] = bytes[6] & 0x0f | 0x40
         bytes[8] = bytes[8] & 0x3f | 0x80
         let digits = bytes.map { ($0 < 16 ? "0" : "") + hex($0) }
         return [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { digits[$0].joined() }
             .joined(separator: "-")
+    }
+}
+
+extension VolumeStore {
+    /// Returns the id of the directory at `path`, or `nil` if it has none that can be read.
+    package static func directoryID(at path: String) -> String? {
+        try? UsableDirectory.storedID(in: path)
+    }
+
+    /// Returns the id of a directory that a server could open now, and creates both if need be; blocks.
+    package static func claim(directory path: String) throws(NeedleError) -> String {
+        let configuration = StoreConfiguration(directories: [.init(path: path, maxVolumes: 0)])
+        return try UsableDirectory(
+            configuration.directories[0], configuration.disk,
+            inventory: Inventory(configuration, logger: .silent)
+        ).id
     }
 }

@@ -85,6 +85,7 @@ extension VolumeStore {
     private func findIndexes() -> [String: [String: [UInt64]]] {
         // List each directory only once, because it may hold thousands of volumes.
         var indexes: [String: [String: [UInt64]]] = [:]
+        guard configuration.obstacle == nil else { return indexes }
         for directory in Set(configuration.directories.map { $0.indexPath ?? $0.path }) {
             guard let files = try? PosixDisk().list(directory) else { continue }
             for file in files where file.hasSuffix(VolumePaths.incomingSuffix) {

@@ -163,7 +163,8 @@ public final class VolumeStore: Sendable {
         let configuration = overlay.configuration
         self.configuration = configuration
         let inventory =
-            configuration.keepsInventory ? Inventory(configuration, logger: logger) : nil
+            configuration.keepsInventory && configuration.obstacle == nil
+            ? Inventory(configuration, logger: logger) : nil
         self.inventory = inventory
         sizeLimit = Atomic(configuration.volumeSizeLimit)
         maintenance = MaintenanceBudget(bytesPerSecond: configuration.maintenanceBytesPerSecond)
@@ -175,11 +176,14 @@ public final class VolumeStore: Sendable {
         let usable = found.compactMap { try? $0.get() }
         let workers = configuration.directories.map { DirectoryWorkers($0.path, configuration) }
         self.workers = workers
+        let failures = found.map {
+            configuration.obstacle.map(DirectoryProblem.absent) ?? VolumeStore.failure($0)
+        }
         space = DirectorySpace(
-            configuration, table: table, failures: found.map(VolumeStore.failure),
+            configuration, table: table, failures: failures,
             readOnly: overlay.directories, workers: workers)
         table.locks.withLock { $0 = usable.map(\.lock) }
-        serverID = usable[0].id
+        serverID = usable.first?.id ?? UsableDirectory.randomUUID()
         let ids = found.map { (try? $0.get().id) ?? "" }
         directoryIDs = ids
         // The leader brings the replicas of an older copy up to date, if there are others.
@@ -200,7 +204,7 @@ public final class VolumeStore: Sendable {
             table.state.withLock { $0.report.append(line) }
             logger.error("\(line)")
         }
-        warnAboutNetworkFileSystems()
+        if configuration.obstacle == nil { warnAboutNetworkFileSystems() }
         openAll(recoverMoves(found.map { try? $0.get().files }))
         space.measureAll()
         _ = space.fileSystems.mapOnThreads { [space] in $0.forEach(space.restoreReserve) }
@@ -212,6 +216,11 @@ public final class VolumeStore: Sendable {
     private static func open(
         _ configuration: StoreConfiguration, _ inventory: Inventory?
     ) throws(NeedleError) -> [Result<UsableDirectory, NeedleError>] {
+        if let obstacle = configuration.obstacle {
+            precondition(
+                configuration.directories.count == 1 && configuration.masterDirectory != nil)
+            return [.failure(.invalid(obstacle))]
+        }
         let found = configuration.directories.mapOnThreads { directory in
             Result { () throws(NeedleError) in
                 try UsableDirectory(directory, configuration.disk, inventory: inventory)
@@ -243,6 +252,7 @@ public final class VolumeStore: Sendable {
     package var writableDirectories: [String] {
         let own = usableDirectories.filter { !configuration.disk.isReadOnly(at: $0) }
         if !own.isEmpty { return own }
+        if usableDirectories.isEmpty, let state = configuration.masterDirectory { return [state] }
         return [overlay.temporary.first ?? configuration.directories[0].indexPath]
             .map { $0 ?? usableDirectories[0] }
     }

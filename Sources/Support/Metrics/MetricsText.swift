@@ -80,16 +80,7 @@ public struct MetricsText: Sendable {
             if !labels.isEmpty {
                 text += "{"
                 for (index, label) in labels.enumerated() {
-                    text += "\(index > 0 ? "," : "")\(label.key)=\""
-                    for character in label.value.unicodeScalars {
-                        switch character {
-                        case "\\": text += "\\\\"
-                        case "\"": text += "\\\""
-                        case "\n": text += "\\n"
-                        default: text.unicodeScalars.append(character)
-                        }
-                    }
-                    text += "\""
+                    text += "\(index > 0 ? "," : "")\(label.key)=\"\(escaped(label.value))\""
                 }
                 text += "}"
             }
@@ -118,6 +109,20 @@ public struct MetricsText: Sendable {
         _ name: String, _ help: String, _ body: (inout Values) -> Void
     ) {
         write(name, "histogram", help, body)
+    }
+
+    /// Returns a label's value as it stands between quotes.
+    static func escaped(_ value: String) -> String {
+        var text = ""
+        for character in value.unicodeScalars {
+            switch character {
+            case "\\": text += "\\\\"
+            case "\"": text += "\\\""
+            case "\n": text += "\\n"
+            default: text.unicodeScalars.append(character)
+            }
+        }
+        return text
     }
 
     private mutating func write(

@@ -64,6 +64,11 @@ package struct DirectoryProblem: Sendable, Equatable {
         "not used, and its volumes are not served: \(reason); restart the server once that is fixed"
     }
 
+    /// Returns the message of a disk server without its disk, which needs no restart.
+    package static func absent(_ reason: String) -> String {
+        "not used, and its volumes are not served: \(reason)"
+    }
+
     package static func failed(_ error: String) -> String {
         "not used, and its volumes are not served: the disk cannot be read (\(error))"
     }

@@ -43,7 +43,8 @@ package final class DirectoryQueues: Sendable {
         let directories = configuration.store.directories
         return zip(directories, store.monitors).map {
             DirectoryQueues(
-                $0.path, $1, threads: configuration.diskThreads, isOnly: directories.count == 1)
+                $0.path, $1, threads: configuration.diskThreads,
+                isOnly: directories.count == 1 && configuration.ownDisk == nil)
         }
     }
 

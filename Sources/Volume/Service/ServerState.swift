@@ -21,7 +21,8 @@ package final class ServerState: Sendable {
     /// Loads the state, or uses the default if the file does not exist.
     init(_ configuration: StoreConfiguration) throws(NeedleError) {
         let first = configuration.directories.first
-        directory = first?.indexPath ?? first?.path ?? "."
+        let refuge = configuration.obstacle == nil ? nil : configuration.masterDirectory
+        directory = refuge ?? first?.indexPath ?? first?.path ?? "."
         disk = configuration.disk
         let path = ServerState.path(in: directory)
         var value = Value()

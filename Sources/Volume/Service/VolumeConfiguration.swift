@@ -44,6 +44,8 @@ public struct VolumeConfiguration: Sendable {
     public var rack = ""
     /// The name of the machine, by which the leader keeps replicas apart; empty to go by the address.
     public var hostID = ""
+    /// Set for a disk server, which shares its machine's memory with those of the other disks.
+    package var ownDisk: OwnDisk?
     /// The bucket of tiered volumes.
     package var objectStore: (any TierStore)?
     /// The maximum size of an upload as received, in bytes.

@@ -53,6 +53,8 @@ final class Machine: @unchecked Sendable {
     var location: Location
     /// The `-hostId` of its servers.
     var hostID = ""
+    /// Whether its server reports an ``OwnDisk``.
+    var isDiskServer = false
     /// The size of each directory, if they are small enough to matter.
     var sizes: [UInt64] = [] { didSet { applySizes() } }
     private(set) var disk = SimulatedDisk()

@@ -110,6 +110,8 @@ enum Plant: String, CaseIterable, Sendable {
     case lostResumption
     /// The catalog does not keep that a disk was replaced.
     case lostReplacement
+    /// Heartbeats hide that a server is that of one disk.
+    case diskServer
     /// A late member is merged although the others have vacuumed their deletes.
     case lateMerge
     /// Heartbeats hide that a replica cannot write.

@@ -24,6 +24,7 @@ extension World {
         @Sendable func failure(_ seed: UInt64, _ plant: Plant?) -> String? {
             let world = World(seed: seed, plant: plant, hasErasure: hasErasure)
             world.isFaulty = false
+            world.hasDiskServers = false
             world.settings.repairDelay = repairDelay
             do {
                 try world.inDirectory {

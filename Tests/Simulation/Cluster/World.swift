@@ -62,6 +62,8 @@ final class World: @unchecked Sendable {
     var needsOperator = false
     var lastDisturbance: Ticks = 0
     var isFaulty = true
+    /// Whether the servers with one directory are those of `weed server -eachDisk`.
+    lazy var hasDiskServers = seed % 4 == 3
     private(set) var isOver = false
     var violation: Violation?
     /// `nil` in scripted runs, which have no scrub.
@@ -233,6 +235,7 @@ final class World: @unchecked Sendable {
             for diskTypes in servers {
                 machines.append(
                     Machine(self, number: machines.count, location: location, diskTypes: diskTypes))
+                machines.last?.isDiskServer = hasDiskServers && diskTypes.count == 1
             }
         }
         for machine in machines { machine.start() }

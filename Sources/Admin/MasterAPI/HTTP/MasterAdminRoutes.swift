@@ -66,6 +66,10 @@ package final class MasterAdminRoutes: MasterAdminHandler {
         case .directories:
             guard isReading else { return .methodNotAllowed("GET, HEAD") }
             let records = core.newestCatalog.directoryRecords(of: request.query["node"] ?? "")
+            // A master that has just started has not applied its log yet.
+            if records.isEmpty, core.leader == nil, request.query["settled"] != nil {
+                return .empty(503)
+            }
             return Reply(
                 status: 200, contentType: Reply.plain,
                 body: ByteBuffer(bytes: DirectoryRecord.text(records)))

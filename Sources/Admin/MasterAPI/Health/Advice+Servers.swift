@@ -95,8 +95,13 @@ extension Advice {
                 + "server before you stop it. To discard the copy, delete its files.")
     }
 
+    /// The servers whose problems ``DiskAdvice`` does not describe.
+    private var serversWithDisks: [ServerNode] {
+        view.topology.sortedServers.filter { !$0.lacksOwnDisk }
+    }
+
     private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {
-        view.topology.sortedServers.flatMap { server in
+        serversWithDisks.flatMap { server in
             server.condition.problems.filter(isWanted).texts.sorted { $0.key < $1.key }
                 .map { "\(server.url), \($0): \($1)" }
         }
@@ -195,7 +200,7 @@ extension Advice {
 
     private var directories: HealthIssue? {
         var lines: [String] = []
-        for server in view.topology.sortedServers {
+        for server in serversWithDisks {
             let shown = server.condition.problems.filter {
                 guard $0.kind == .missing else {
                     return !$0.isOfVolumes && ![.duplicates, .failed, .outdated].contains($0.kind)

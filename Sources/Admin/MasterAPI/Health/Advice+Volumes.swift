@@ -98,7 +98,7 @@ extension Advice {
                     + forget.sentence("If you have no other, give up what is lost for good"))
         }
         let incomplete = view.topology.sortedServers.filter {
-            $0.condition.problems.contains { $0.kind == .unusable }
+            !$0.lacksOwnDisk && $0.condition.problems.contains { $0.kind == .unusable }
         }
         if !restorable.isEmpty, !incomplete.isEmpty {
             options.append(
@@ -212,6 +212,12 @@ extension Advice {
         let ids = (shared?.named.ids ?? [volume.set.id]).listed(8)
         let setting = volume.set.row.replication
         let lack = "No server can take a replica of volume \(ids) as \(setting) requires."
+        // A lower setting would outlast the outage, and the disk's own issue has a better command.
+        if view.topology.servers.values.contains(where: \.lacksOwnDisk), !volume.mayBeStale,
+            case .setReplication? = shared?.commands.last
+        {
+            return "\(lack) Replace the disk that is out of service."
+        }
         guard let shared else { return "\(lack) If none returns, add one." }
         if volume.mayBeStale {
             return

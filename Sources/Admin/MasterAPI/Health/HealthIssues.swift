@@ -120,24 +120,36 @@ struct HealthIssues {
         ]
     }
 
+    /// Returns the losses that a cluster with `-eachDisk` survives, or `nil` for any other.
+    func survival(_ view: ClusterView, _ summary: ClusterSummary) -> String? {
+        view.leader.flatMap { DiskAdvice(advice($0, view), summary)?.survival }
+    }
+
+    private func advice(_ leader: ClusterView.LeaderHealth, _ view: ClusterView) -> Advice {
+        Advice(
+            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
+            backups: BackupHealth(core).all)
+    }
+
     private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
         guard let leader = view.leader else { return [] }
-        let advice = Advice(
-            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
-            backups: BackupHealth(core).all)
+        let advice = advice(leader, view)
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
         let gateways = GatewayHealth(leader.view).issues(master: core.advertised)
+        let summary = ClusterSummary(
+            leader, defaultReplication: core.configuration.defaultReplication)
+        let disks = DiskAdvice(advice, summary)?.issues ?? []
         let told =
             advice.servers + gateways + leader.drains.map(advice.drain) + leader.view.pauses
             + mirror
         let backups = BackupHealth(core).issues(master: core.advertised)
         // Until every server has sent a heartbeat, healthy volumes appear to lack replicas.
         guard !leader.health.isWarmingUp else {
-            return silentMasters(view.masters) + [leader.view.warmUp] + told + backups
+            return silentMasters(view.masters) + [leader.view.warmUp] + disks + told + backups
         }
         let first =
-            silentMasters(view.masters)
+            disks + silentMasters(view.masters)
             + (leader.view.topology.servers.isEmpty ? [noServer(leader.view)] : [])
         var unplaced = leader.view.unplacedUploads.issues(
             in: leader.view.topology, now: leader.view.conditions.now)
@@ -150,8 +162,7 @@ struct HealthIssues {
         }
         let copied = leader.view.scheduler.running.values.reduce(0.0) { $0 + Double($1.copied) }
         let forecasts = SpaceForecast(history: leader.view.history, copiedBytes: copied).issues(
-            ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication).usable
-        )
+            summary.usable)
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all

@@ -37,8 +37,10 @@ struct ReportRoute {
         if let leader = cluster.leader {
             report.add(leader, peers)
             report.add(BackupHealth(core))
-            report.add(
-                ClusterSummary(leader, defaultReplication: core.configuration.defaultReplication))
+            let summary = ClusterSummary(
+                leader, defaultReplication: core.configuration.defaultReplication)
+            report.add(summary)
+            report.survives = HealthIssues(core: core).survival(cluster, summary)
         }
         return .document(report, pretty: pretty)
     }
@@ -59,6 +61,7 @@ extension ClusterReport {
         if bases.tiered > 0 { volumesTiered = bases.tiered }
         volumesLackingShards = leader.count(.shardsLost) + leader.count(.shardsMissing)
         catalog = topology.catalog.isEnabled
+        if DiskServers(topology).hasOneLeft { hasOneDiskLeft = true }
         if case let health = BucketHealth(leader), health.isInUse {
             buckets = health.buckets.count
             bucketsWithoutSpare = health.withoutSpare.count
@@ -117,6 +120,7 @@ extension ClusterReport.ServerEntry {
         scrubbedAt = times.filter { $0 > 0 }.min()
         volumesNeverScrubbed = times.count { $0 == 0 }
         state = Reported(server.state)
+        directory = server.ownPath
         version = peers.servers[server.link.connection]
     }
 }

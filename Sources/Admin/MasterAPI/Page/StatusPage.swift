@@ -62,6 +62,9 @@ enum StatusPage {
             let summary = ClusterSummary(
                 leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, topology, on: &page)
+            if let survival = HealthIssues(core: core).survival(view, summary) {
+                page.summary += "<p>Data survives \(survival).</p>"
+            }
             for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
             page.facts += BackupHealth(core).facts
             page.summary += lookup(core)
@@ -151,7 +154,10 @@ enum StatusPage {
         let possible = ["001", "010", "100"].compactMap { try? ReplicaPlacement(parsing: $0) }
             .first { topology.lackOfServers(for: $0, diskType: topology.usualDiskType) == nil }
         guard let possible else {
-            return "Keep a backup, or add a volume server for a second copy."
+            return """
+                Keep a backup, or add a volume server for a second copy. With several disks, \
+                <code>weed server -eachDisk</code> keeps one on another disk.
+                """
         }
         return "Upload with <code>replication=\(possible.description)</code> for two copies."
     }

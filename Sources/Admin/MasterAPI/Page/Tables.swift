@@ -12,6 +12,8 @@ struct DiskRow {
     /// The data center and rack.
     let place: String
     var publicURL = ""
+    /// The directory of a disk server.
+    var path: String?
     /// The server's state, or `nil` if it is disconnected; the fields below are then empty.
     var state: NodeState?
     var version = ""
@@ -47,6 +49,7 @@ struct DiskRow {
         return (types.isEmpty ? [""] : types).sorted().map { type -> DiskRow in
             var row = DiskRow(url: server.url, place: "\(server.dataCenter), \(server.rack)")
             row.publicURL = server.publicURL
+            row.path = server.ownPath
             row.state = server.state
             row.version = version
             row.type = DiskTypeName.shown(type)
@@ -64,8 +67,9 @@ struct DiskRow {
     /// Returns whether the server's address, location, state or version contains `text`.
     func isFound(by text: String) -> Bool {
         text.isEmpty
-            || "\(url) \(publicURL) \(place) \(label) \(version)".lowercased().contains(
-                text.lowercased())
+            || "\(url) \(publicURL) \(path ?? "") \(place) \(label) \(version)".lowercased()
+                .contains(
+                    text.lowercased())
     }
 }
 
@@ -83,7 +87,10 @@ extension Table<DiskRow> {
                 -dir=&lt;directory&gt; -master=\(master.shellWord)</code></p>
                 """,
             columns: [
-                Column("Server", "url", by: { $0.url }) { StatusPage.link(toServer: $0.url) },
+                Column("Server", "url", by: { $0.url }) { row in
+                    let link = StatusPage.link(toServer: row.url)
+                    return row.path.map { "\(link)<small>\($0)</small>" } ?? link
+                },
                 Column("State", "state", by: { $0.label }) {
                     $0.state?.isUp == true ? "\($0.label)" : "<strong>\($0.label)</strong>"
                 },

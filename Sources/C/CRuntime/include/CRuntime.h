@@ -20,4 +20,15 @@ void weed_keep_spare_threads(int count, void (*shortage)(_Bool is_covered));
 /// Makes `malloc` reuse blocks of up to `bytes`, and keep up to twice as much free memory in each arena.
 void weed_reuse_blocks(size_t bytes);
 
+/// Starts this program again with the `count` null-terminated `words`, and returns the child's pid, or -1 and `errno`.
+///
+/// `channel` receives a socket whose other end is the child's standard input.
+int weed_child_spawn(const char *words, int count, int *channel);
+
+/// Waits for a child to end without reaping it, and returns its exit code or its negated signal.
+int weed_child_exit_status(int child);
+
+/// Names this process, and has the kernel kill it when the thread that started it ends.
+void weed_child_attach(const char *name);
+
 #endif

@@ -53,8 +53,16 @@ enum ProcessSetup {
         weed_keep_spare_threads(count) { Shortage.noteMissingThread(canGoOn: $0) }
     }
 
-    /// The command line without the program's name.
-    static var arguments: [String] {
+    /// The command line without the program's name; that of a ``DiskServer`` is its parent's.
+    static var arguments: [String] { Array(allArguments.dropFirst(ownDisk == nil ? 0 : 2)) }
+
+    /// The directory of this process, if it is a ``DiskServer``.
+    static var ownDisk: String? {
+        let words = allArguments
+        return words.count > 2 && words[0] == DiskServer.argument ? words[1] : nil
+    }
+
+    private static var allArguments: [String] {
         var arguments: [String] = []
         while let text = unsafe weed_arguments()?[arguments.count] {
             // Decode losslessly, because file names need not be valid UTF-8.

@@ -96,6 +96,54 @@ enum ComposedServer {
 }
 
 extension ComposedServer {
+    /// Starts the master and the disk servers of `weed server -eachDisk`.
+    static func start(
+        _ configuration: ServerConfiguration, _ layout: DiskLayout, _ context: ServerProcess.Context
+    ) async throws(CommandFailure) -> ServerProcess.Running {
+        let process = configuration.process
+        let supervised = try await SupervisedMaster(configuration.master, process, context)
+        let master = supervised.first
+        var started: SupervisedDisks?
+        let disks: SupervisedDisks
+        var gateway: GatewayPart?
+        do throws(CommandFailure) {
+            try DiskRecord.prepare(layout, responsive: layout.responsivePaths())
+            disks = try await SupervisedDisks(layout, masters: master.masters, context)
+            started = disks
+            if let settings = configuration.gateway {
+                gateway = try await GatewayPart(settings, process, context, masters: master.masters)
+            }
+        } catch {
+            await supervised.stop()
+            await started?.stop()
+            throw error
+        }
+        return ServerProcess.Running(
+            settle: {
+                guard await master.hasLeader(within: ComposedServer.leaderTime),
+                    await !disks.joined(within: ComposedServer.joinTime)
+                else { return }
+                context.logger.warning("not all disks' volume servers have joined the master yet")
+            },
+            report: { [gateway] in
+                var facts = StartFacts(
+                    process: process, master: (configuration.master, master.ports))
+                facts.cluster = master.service.report
+                facts.masterHost = master.service.advertisedHost
+                facts.disks = (layout.whole, disks.report(host: process.address.host))
+                return StartReport(facts, took: $0, listening: context.listening).lines
+                    + [gateway?.report].compactMap(\.self)
+            },
+            loadNewVolumes: {
+                disks.reload()
+                return []
+            },
+            stops: [
+                { [gateway] in await gateway?.stop() }, { await supervised.resignIfAlone() },
+                { await disks.leave() }, { await supervised.stop() }, { await disks.stop() },
+            ])
+    }
+
     /// Starts the volume server of `weed volume`.
     static func start(
         _ settings: VolumeSettings, _ process: ProcessSettings, _ context: ServerProcess.Context

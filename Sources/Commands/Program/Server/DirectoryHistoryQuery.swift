@@ -15,6 +15,11 @@ struct DirectoryHistoryQuery: Sendable {
     /// The timeout for each master.
     static let timeout = Duration.seconds(2)
 
+    /// How long a server waits for a master before it creates a missing directory.
+    ///
+    /// After a reboot they start together, and the directory may belong on a disk that is not mounted.
+    private static let patience = Duration.seconds(8)
+
     /// `host:port` of the masters.
     let masters: [String]
     /// The address of the volume server.
@@ -22,7 +27,10 @@ struct DirectoryHistoryQuery: Sendable {
     let loops: Loops
 
     /// Returns the directories that the masters remember, ignoring masters that fail to respond.
-    func records() async -> [DirectoryRecord] {
+    func records() async -> [DirectoryRecord] { await answers() ?? [] }
+
+    /// Returns `nil` if no master can tell yet.
+    private func answers() async -> [DirectoryRecord]? {
         // A server on an ephemeral port has no stable address to look up.
         guard server.port != 0 else { return [] }
         var limits = HTTPClient.Limits()
@@ -30,8 +38,8 @@ struct DirectoryHistoryQuery: Sendable {
         limits.collected = UInt64(DirectoryRecord.textLimit)
         let client = HTTPClient(loops: loops, limits: limits)
         defer { client.shutdown() }
-        let target = "/vol/directories?node=" + server.description.queryEscaped
-        return await withTaskGroup(of: [DirectoryRecord].self) { group in
+        let target = "/vol/directories?settled=true&node=" + server.description.queryEscaped
+        return await withTaskGroup(of: [DirectoryRecord]?.self) { group in
             for master in masters {
                 group.addTask {
                     let response = try? await client.send {
@@ -40,18 +48,34 @@ struct DirectoryHistoryQuery: Sendable {
                         request.timeout = DirectoryHistoryQuery.timeout
                         return request
                     }
-                    guard let response, response.status == 200 else { return [] }
+                    guard let response, response.status != 503 else { return nil }
+                    guard response.status == 200 else { return [] }
                     return DirectoryRecord.parse(Array(response.body.readableBytesView))
                 }
             }
-            return await group.reduce(into: []) { $0 += $1 }
+            return await group.reduce(into: nil) { all, answer in
+                if let answer { all = (all ?? []) + answer }
+            }
         }
     }
 
     /// Queries the masters only if one of the store's directories is missing or new.
-    func records(for store: StoreConfiguration) async -> [DirectoryRecord] {
+    func records(for store: StoreConfiguration, waitsForMaster: Bool = false) async
+        -> [DirectoryRecord]
+    {
+        guard store.obstacle == nil else { return [] }
         let areKnown = store.directories.allSatisfy { store.disk.exists("\($0.path)/vol_dir.uuid") }
-        return areKnown ? [] : await records()
+        guard !areKnown else { return [] }
+        let wouldCreate = store.directories.contains {
+            !store.disk.exists($0.path) && VolumeStore.refusal(toCreate: $0.path, store) == nil
+        }
+        let deadline = ContinuousClock.now + (waitsForMaster && wouldCreate ? Self.patience : .zero)
+        while true {
+            if let records = await answers() { return records }
+            guard .now < deadline, (try? await Task.sleep(for: .milliseconds(100))) != nil else {
+                return []
+            }
+        }
     }
 
     /// Keeps the master of `weed server` from recreating a missing data directory.
@@ -61,7 +85,7 @@ struct DirectoryHistoryQuery: Sendable {
         let master = configuration.master
         let volume = configuration.volume
         var store = StoreConfiguration(volume)
-        guard !store.disk.exists(master.directory) else { return }
+        guard configuration.disks == nil, !store.disk.exists(master.directory) else { return }
         let own = HostPort(host: configuration.process.address.host, port: volume.ports.http)
         store.recalledDirectories = await DirectoryHistoryQuery(
             masters: master.peers.addresses, server: own, loops: loops

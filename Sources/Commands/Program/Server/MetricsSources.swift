@@ -16,6 +16,7 @@ final class MetricsSources: Sendable {
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
+    private let children = Mutex<(@Sendable (String) async -> String)?>(nil)
     private let hasFailedReload = Callback<Void, Bool>()
     /// The ports with certificates of their own, to which `tls.mode` does not apply.
     private let furtherEndpoints = Mutex<[TLSEndpoint]>([])
@@ -36,6 +37,11 @@ final class MetricsSources: Sendable {
             sources.removeAll { $0.part == part }
             sources.append((part, write))
         }
+    }
+
+    /// Registers the function that adds the metrics of child processes to those of this one.
+    func includeChildren(_ merge: @escaping @Sendable (String) async -> String) {
+        children.withLock { $0 = merge }
     }
 
     /// Counts a failure to reload a component's own files like one of the security settings.
@@ -70,7 +76,8 @@ final class MetricsSources: Sendable {
             }
             await write(&text)
         }
-        return text.text
+        guard only == nil, let merge = children.withLock({ $0 }) else { return text.text }
+        return await merge(text.text)
     }
 
     /// Writes the process-wide metrics under their standard Prometheus and SeaweedFS names.

@@ -6,6 +6,7 @@ struct ServerCommand: Runnable, ServerRunnable {
         "server", "Start a master and a volume server in one process.",
         details: """
             weed server -dir=./data -ip=127.0.0.1
+            weed server -eachDisk -dir=/mnt/a/weed,/mnt/b/weed,/mnt/c/weed -master.dir=/var/lib/weed
 
             Volume servers on other machines can join with `weed volume -dir=./data -master=<this \
             machine>:9333`; give them and this server the same -whiteList. The first SIGTERM or \
@@ -14,6 +15,7 @@ struct ServerCommand: Runnable, ServerRunnable {
 
     let process: ProcessFlags
     let store: StoreFlags
+    let isEachDisk: Bool
     let master: MasterFlags
     let volume: VolumeFlags
     /// The value is `nil` without `-s3`.
@@ -23,6 +25,13 @@ struct ServerCommand: Runnable, ServerRunnable {
         flags.section("Common flags")
         process = ProcessFlags(flags)
         store = StoreFlags(flags)
+        isEachDisk = flags.isOn(
+            "eachDisk",
+            """
+            Run a volume server for each -dir, on consecutive ports, so that copies go to different \
+            disks. Needs -master.dir. The default replication becomes \(DiskLayout.defaultReplication), \
+            and the default number of shards follows the disks.
+            """)
         flags.section("Master flags")
         master = MasterFlags(flags, prefix: "master.")
         flags.section("Volume server flags")
@@ -34,16 +43,23 @@ struct ServerCommand: Runnable, ServerRunnable {
         flags.takeForeignParts()
     }
 
-    func check() throws { _ = try ServerConfiguration(self) }
+    func check() throws {
+        // A disk server must not depend on the other disks, which these checks read.
+        if ProcessSetup.ownDisk == nil { _ = try ServerConfiguration(self) }
+    }
 
     func run() throws {
+        if let path = ProcessSetup.ownDisk { return try DiskServer.run(path, self) }
         let configuration = try ServerConfiguration(self)
         try ServerProcess(configuration.process, process) { context in
             ReadOnlyHint.warn(
                 about: configuration.volume.allDirectories + [configuration.master.directory])
             try await DirectoryHistoryQuery.checkMasterDirectory(
                 configuration, loops: context.loops)
-            return try await ComposedServer.start(configuration, context)
+            guard let disks = configuration.disks else {
+                return try await ComposedServer.start(configuration, context)
+            }
+            return try await ComposedServer.start(configuration, disks, context)
         }.runUntilStopped()
     }
 }

@@ -10,16 +10,21 @@ struct ServerConfiguration: Sendable {
     var master: MasterSettings
     var volume: VolumeSettings
     var gateway: GatewaySettings?
+    /// Set with `-eachDisk`.
+    var disks: DiskLayout?
 
     init(_ flags: ServerCommand) throws {
         process = try ProcessSettings(flags.process)
         // The master list is replaced once the local master's port is known.
-        volume = try VolumeSettings(flags.volume, flags.store, masters: .standard)
-        let data = volume.directories.map(\.path)
-        master = try MasterSettings(
-            flags.master, process,
-            directory: flags.master.dir ?? ServerConfiguration.masterDirectory(among: data),
-            data: data)
+        disks = flags.isEachDisk ? try DiskLayout(flags) : nil
+        volume = try disks?.whole ?? VolumeSettings(flags.volume, flags.store, masters: .standard)
+        let data = disks?.responsivePaths() ?? volume.directories.map(\.path)
+        master =
+            try disks?.masterSettings(flags.master, process, data: data)
+            ?? MasterSettings(
+                flags.master, process,
+                directory: flags.master.dir ?? ServerConfiguration.masterDirectory(among: data),
+                data: data)
         guard flags.gatewayFlags == nil || !flags.master.isHTTPDisabled else {
             throw UsageError("-s3 needs the master's HTTP routes: leave out -disableHttp")
         }
@@ -27,15 +32,17 @@ struct ServerConfiguration: Sendable {
         gateway = try flags.gatewayFlags.map { [master] in
             try GatewaySettings($0, directories: data + [master.directory])
         }
-        try Checked.distinct([
-            ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
-            ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
-            ("metricsPort", process.metrics.port), ("s3.port", flags.gatewayFlags?.port ?? 0),
-            (
-                "volume.port.public",
-                volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly
-            ),
-        ])
+        let furtherPorts = disks?.ports.dropFirst(3) ?? []
+        try Checked.distinct(
+            [
+                ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
+                ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
+                ("metricsPort", process.metrics.port), ("s3.port", flags.gatewayFlags?.port ?? 0),
+                (
+                    "volume.port.public",
+                    volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly
+                ),
+            ] + furtherPorts)
     }
 
     /// Returns the data directory that holds the master's state, or the first directory if none

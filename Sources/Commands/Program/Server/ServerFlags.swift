@@ -120,7 +120,7 @@ struct MasterFlags {
     let grpcPort: Int?
     let dir: String?
     let volumeSizeLimitMB: Int
-    let defaultReplication: String
+    var defaultReplication: String
     let garbageThreshold: Double
     let peers: String
     let createsCluster: Bool
@@ -134,6 +134,7 @@ struct MasterFlags {
     let auditIntervalSeconds: Int
     let encodeAfterSeconds: Int
     let encodeShards: String
+    let areShardsGiven: Bool
     let isHTTPDisabled: Bool
     let fileSizeLimitMB: Int?
     let metricsAddress: String
@@ -216,6 +217,7 @@ struct MasterFlags {
         encodeShards = flags.value(
             prefix + "encodeShards", default: "10+4",
             "Data and parity shards for that policy, and for weed volume encode without -shards.")
+        areShardsGiven = flags.isSet(prefix + "encodeShards")
         isHTTPDisabled = flags.isOn(
             "disableHttp",
             "Serve only health and cluster routes over HTTP\(isPart ? " on the master" : "").")
@@ -239,7 +241,7 @@ struct VolumeFlags {
     let port: Int
     let grpcPort: Int?
     let publicPort: Int
-    let publicURL: String?
+    var publicURL: String?
     let id: String?
     let max: String?
     let indexDirectory: String?

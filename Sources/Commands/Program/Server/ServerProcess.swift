@@ -22,6 +22,8 @@ struct ServerProcess: Sendable {
         var departure: Departure?
         /// Restarts all components gracefully, so that the master can join another cluster.
         let restart: @Sendable (Departure) -> Void
+        /// Stops the process gracefully, as a signal does.
+        let stop: @Sendable () -> Void
         /// Stops the process gracefully after a fatal error; only the first failure is reported.
         let fail: @Sendable (CommandFailure) -> Void
     }
@@ -52,7 +54,9 @@ struct ServerProcess: Sendable {
     ) {
         self.settings = settings
         self.start = start
-        logger = Logger(label: "weed", verbosity: flags.verbosity, isJSON: flags.isLogJSON)
+        var logger = Logger(label: "weed", verbosity: flags.verbosity, isJSON: flags.isLogJSON)
+        logger[metadataKey: "dir"] = ProcessSetup.ownDisk
+        self.logger = logger
     }
 
     /// Runs until a signal; returns after a graceful stop.
@@ -88,7 +92,7 @@ struct ServerProcess: Sendable {
                 metrics: MetricsSources(access: settings.access.control, accessLog: accessLog),
                 accessLog: accessLog,
                 departure: departure, restart: { ending.restart(for: $0) },
-                fail: { ending.stop(failure: $0) })
+                stop: { ending.stop(failure: nil) }, fail: { ending.stop(failure: $0) })
             try await serve(context, signals, until: ending)
             departure = try ending.takeRestart()
         } while departure != nil
@@ -141,7 +145,7 @@ struct ServerProcess: Sendable {
             for stop in running.stops { await stop() }
             await metrics?.shutdown(grace: .zero)
         }()
-        Version.warnIfUnoptimized()
+        if ProcessSetup.ownDisk == nil { Version.warnIfUnoptimized() }
         await running.settle()
         for line in running.report(ContinuousClock.now - began) { Terminal.error(line) }
         ServiceManager.ready()

@@ -25,6 +25,8 @@ struct ProcessSettings: Sendable {
     /// The number of event loop threads.
     var threads: Int
     var metrics: MetricsPort
+    /// Whether somebody reads the metrics, at this process's port or at its parent's.
+    let isMeasured: Bool
     /// The path of the access log, if there is one.
     var accessLog: String?
 
@@ -41,6 +43,7 @@ struct ProcessSettings: Sendable {
         metrics = MetricsPort(
             host: flags.metricsIP.map(AdvertisedAddress.bare) ?? bind,
             port: try Checked.port(flags.metricsPort, "metricsPort"))
+        isMeasured = metrics.port > 0
         accessLog = flags.accessLog
         try OutputPath.check(accessLog ?? "", flag: "accessLog")
         idleSeconds = try Checked.seconds(flags.idleTimeout, "idleTimeout", 1...86_400)
@@ -214,6 +217,8 @@ struct VolumeSettings: Sendable {
     /// The free space below which writes stop; `nil` means 1% plus the room for a vacuum.
     var minFreeSpace: FreeSpaceChoice?
     var images: ImageSettings
+    /// Set in the process of a ``DiskServer``.
+    var role: DiskServer.Role?
 
     /// The data directories and the index directory.
     var allDirectories: [String] { directories.map(\.path) + (indexDirectory.map { [$0] } ?? []) }

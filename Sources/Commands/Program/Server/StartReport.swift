@@ -16,6 +16,8 @@ struct StartFacts: Sendable {
     var cluster: [String] = []
     /// The volume server, and the ports it listens on.
     var volume: (settings: VolumeSettings, ports: Ports)?
+    /// The servers of `-eachDisk`: their common settings, and a line for each.
+    var disks: (settings: VolumeSettings, lines: [String])?
     /// Seconds that recovery of the volumes took.
     var recoverySeconds: Double = 0
     var volumeCount: Int = 0
@@ -63,6 +65,10 @@ struct StartReport {
             add("masters", volume.settings.masters.addresses.joined(separator: ", "))
         }
         for (index, line) in facts.cluster.enumerated() { add(index == 0 ? "cluster" : "", line) }
+        if let disks = facts.disks {
+            for (index, line) in disks.lines.enumerated() { add(index == 0 ? "disks" : "", line) }
+            add("sync", "\(disks.settings.sync): \(disks.settings.sync.meaning)")
+        }
         if let volume = facts.volume { addData(volume.settings) }
         if let master = facts.master,
             master.settings.directory != facts.volume?.settings.directories.first?.path
@@ -74,7 +80,7 @@ struct StartReport {
             }
         }
         if let volume = facts.volume { addRecovery(volume.settings, facts) }
-        if let master = facts.master, facts.volume != nil {
+        if let master = facts.master, facts.volume != nil || facts.disks != nil {
             let listensOnAll = ["0.0.0.0", "::", ""].contains(facts.process.bind)
             let target = listensOnAll ? host : StartReport.bracketed(facts.process.bind)
             let address = "\(target):\(master.ports.http)"

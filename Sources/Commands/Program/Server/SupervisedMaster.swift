@@ -52,6 +52,12 @@ final class SupervisedMaster: Sendable {
         supervision.withLock { $0 = task }
     }
 
+    /// Ends the work of a master without peers, so that it takes the stop of its disks for no failure.
+    func resignIfAlone() async {
+        guard let service = part.withLock({ $0?.service }), !service.hasPeers else { return }
+        await service.handOver()
+    }
+
     /// Shuts the master down gracefully, and ends its supervision.
     func stop() async {
         let task = supervision.withLock { $0.take() }

@@ -45,6 +45,7 @@ struct VolumePart: Sendable {
         prefix: String, volumeSizeLimit: UInt64? = nil, masterDirectory: String? = nil
     ) async throws(CommandFailure) -> VolumePart {
         let began = ContinuousClock.now
+        if settings.role == nil { try DiskMark.release(settings.directories.map(\.path)) }
         let bucket = try TierSettings.reloadingClient { [logger = context.logger] in
             logger.warning("\($0)")
         }
@@ -67,7 +68,8 @@ struct VolumePart: Sendable {
                 masters: settings.masters.addresses,
                 server: HostPort(host: process.address.host, port: settings.ports.http),
                 loops: context.loops)
-            configuration.store.recalledDirectories = await recall.records(for: configuration.store)
+            configuration.store.recalledDirectories = await recall.records(
+                for: configuration.store, waitsForMaster: masterDirectory == nil)
             let service = try await VolumeService.start(
                 configuration, loops: context.loops, master: link, admin: VolumeAdminRoutes.self,
                 logger: context.logger)
@@ -115,8 +117,8 @@ struct VolumePart: Sendable {
     private static func makeLink(
         _ settings: VolumeSettings, _ channels: PeerChannels, _ context: ServerProcess.Context
     ) throws(CommandFailure) -> (MasterLink, ClusterFileWriter) {
-        let file = ClusterFile(
-            directories: settings.directories.map(\.path), logger: context.logger)
+        let directories = settings.role?.obstacle == nil ? settings.directories : []
+        let file = ClusterFile(directories: directories.map(\.path), logger: context.logger)
         let memory = try file.load()
         let writer = ClusterFileWriter(file, memory)
         var heartbeat = HeartbeatConfiguration(
@@ -158,7 +160,7 @@ struct VolumePart: Sendable {
     }
 
     /// What the recovery of the volumes has reported, cut to ``recoveryLineLimit`` lines.
-    private var recoveryLines: [String] {
+    var recoveryLines: [String] {
         let found = service.store.startReport.dropFirst()
         var lines = Array(found.prefix(VolumePart.recoveryLineLimit))
         if found.count > lines.count {
@@ -228,13 +230,14 @@ extension StoreConfiguration {
         keepsInventory = true
         volumeLimits = VolumeLimit.ofThisProcess
         settingNames = .flags
+        obstacle = settings.role?.obstacle
     }
 }
 
 extension VolumeConfiguration {
     init(_ settings: VolumeSettings, _ process: ProcessSettings) {
         self.init(store: StoreConfiguration(settings))
-        isMeasured = process.metrics.port > 0
+        isMeasured = process.isMeasured
         bindHost = process.bind
         port = settings.ports.http
         publicPort = settings.ports.readOnly == 0 ? nil : settings.ports.readOnly
@@ -244,6 +247,7 @@ extension VolumeConfiguration {
         dataCenter = settings.dataCenter
         rack = settings.rack
         hostID = settings.hostID
+        ownDisk = settings.role?.own
         scrubPeriodSeconds = settings.scrubPeriodSeconds
         store.probeSeconds = settings.diskProbeSeconds
         imageWorkers = settings.images.workers

@@ -88,6 +88,8 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
     let nearlyFull: [DirectoryID]
     /// The volumes whose replica is too damaged to be opened.
     let damagedVolumes: Set<VolumeID>
+    /// Whether the server is that of one disk; see ``Model/OwnDisk``.
+    let isDiskServer: Bool
 
     package init(
         key: ServerKey, id: String, address: PeerAddress, publicURL: String = "",
@@ -95,7 +97,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         directories: [(name: String, path: String)], diskTypes: [String] = [""],
         level: ProtocolLevel, isSilent: Bool = false,
         peerFailures: [String: String] = [:], nearlyFull: [DirectoryID] = [],
-        hasObjectStore: Bool = false, damagedVolumes: Set<VolumeID> = []
+        hasObjectStore: Bool = false, damagedVolumes: Set<VolumeID> = [], isDiskServer: Bool = false
     ) {
         self.key = key
         self.id = id
@@ -120,6 +122,7 @@ package final class ConnectedServer: ProtocolPeer, Sendable {
         self.peerFailures = peerFailures
         self.nearlyFull = nearlyFull
         self.damagedVolumes = damagedVolumes
+        self.isDiskServer = isDiskServer
     }
 
     /// Returns whether replication between the two servers fails in either direction.

@@ -385,6 +385,12 @@ package struct ReplicaSet: ProtocolPeer, Sendable {
             }
     }
 
+    /// Like ``isAssignable``, for a volume whose only replica takes writes until it gets a second.
+    package var isAssignableAlone: Bool {
+        row.stage == .established && row.mode == .single && row.encodings.listed.isEmpty
+            && responsive.count == 1 && (responsive[0].status?.standby ?? 0) == 0
+    }
+
     /// Returns another member that this member's server cannot replicate to, if any.
     package func failingPeer(of member: ObservedReplica) -> ObservedReplica? {
         let failures = member.server.peerFailures

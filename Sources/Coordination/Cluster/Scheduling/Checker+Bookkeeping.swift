@@ -316,6 +316,7 @@ extension Checker {
 
     private mutating func hasStalledTooLong() -> Bool {
         guard let since = note.stalledSince else { return false }
-        return note.hasReached(since + Checker.stallTime, now: now) && !awaitsLateMember()
+        return lostDisks.explainWait
+            || (note.hasReached(since + Checker.stallTime, now: now) && !awaitsLateMember())
     }
 }

@@ -51,6 +51,7 @@ struct Checker<Map: ClusterMap> {
     private var unwritable: UnwritableReplicas<Map> {
         UnwritableReplicas(planner: planner, set: self.set)
     }
+    var lostDisks: LostDisks { LostDisks(self.set, map, planner.conditions) }
     private var erasure: ErasureChecker<Map> { ErasureChecker(planner: planner, set: self.set) }
 
     mutating func nextJob() -> Job? {
@@ -62,6 +63,7 @@ struct Checker<Map: ClusterMap> {
             return nil
         }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
+        if LostDisks.mayExplainWait(of: set) { note.wake(at: now + .seconds(1)) }
         if needsReconfiguration(), note.mayTry(.reconfigure, now: now) {
             let excluded = unwritable.exclusions(note)
             note.sidelined += excluded.filter { !note.sidelined.contains($0) }
@@ -170,7 +172,9 @@ struct Checker<Map: ClusterMap> {
         guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
         else { return false }
         let replacements = DiskReplacements(map.catalog, planner.conditions, repairDelay: delay)
-        let isLost = set.hasSource && replacements.explainAbsence(of: set.awaited.map(\.directory))
+        let isLost =
+            (set.hasSource || lostDisks.explainWait)
+            && replacements.explainAbsence(of: set.awaited.map(\.directory))
         return (isLost || note.hasReached(since + delay, now: now)) && !awaitsLateMember()
     }
 
@@ -252,6 +256,7 @@ struct Checker<Map: ClusterMap> {
             // reconfiguration failed.
             return note.errors[.reconfigure] == nil ? nil : notice
         }
+        notice.servesReads = lostDisks.letsRead(from: status)
         if !set.missing.contains(where: { $0.absence == .opening }),
             note.hasReached(Checker.reconnectTime, now: now)
         {

@@ -15,8 +15,10 @@ extension JobRun {
         async throws(StepError)
     {
         let row = try currentReplicas().row
+        // A lone replica gets the volume's setting when a second one joins.
         let info = VolumeInfo(
-            id: id, collection: row.collection, replication: row.replication, ttl: row.ttl,
+            id: id, collection: row.collection,
+            replication: row.mode == .single ? .single : row.replication, ttl: row.ttl,
             diskType: row.diskType)
         let results = await keys.inParallel { key throws(StepError) in
             let server = try server(key)

@@ -40,7 +40,8 @@ struct LateReplica {
             try await merge()
         }
         try await job.update { [set, replica] row throws(StepError) in
-            guard row.mode == .epochs, row.resumption?.late.contains(replica.directory) == true,
+            guard row.mode == set.row.mode,
+                row.resumption?.late.contains(replica.directory) == true,
                 Set(row.members) == Set(set.row.members)
             else { throw StepError(.stale, "the members of volume \(set.id) have changed") }
             row.recordStale(replica.directory)
@@ -51,7 +52,8 @@ struct LateReplica {
     /// Returns whether neither side has dropped a tombstone that the merge needs.
     private func isMergeable(storedEpoch: Epoch) -> Bool {
         guard let member = set.members.first(where: { resumption.dataFiles.contains($0.dataFile) }),
-            set.isActive, replica.status?.damagedFiles == 0, !set.row.isStranded(replica),
+            set.row.mode == .epochs, set.isActive, replica.status?.damagedFiles == 0,
+            !set.row.isStranded(replica),
             !set.hasDoubtfulBase(replica), storedEpoch > 0, storedEpoch >= resumption.epoch
         else { return false }
         // A vacuum begins an epoch, so only a replica with a later one can have had a further vacuum.
@@ -86,11 +88,13 @@ struct LateReplica {
 extension ReplicaSet {
     /// Whether the volume has resumed, and every member is known to have all changes since.
     var canJudgeLateReplicas: Bool {
-        guard row.resumption?.digest != nil, row.mode == .epochs, missing.isEmpty else {
-            return false
+        let awaitsSecond = row.mode == .single && wanted > 1
+        guard row.resumption?.digest != nil, row.mode == .epochs || awaitsSecond, missing.isEmpty
+        else { return false }
+        // A lone member is never activated, or opens without the leader, so only its stored epoch can show that.
+        guard members.count >= quorum, !awaitsSecond else {
+            return ReplicaEvidence(self).doesMemberVouch
         }
-        // A lone member is never activated, so only its stored epoch can show that.
-        guard members.count >= quorum else { return ReplicaEvidence(self).doesMemberVouch }
         return isActive && members.allSatisfy(\.isWitness)
     }
 

@@ -50,6 +50,8 @@ package struct ClusterReport: Sendable, Codable {
         /// When the server's least recently scrubbed volume was verified, in Unix seconds.
         package var scrubbedAt: UInt64?
         package var volumesNeverScrubbed: Int?
+        /// The server's only directory, if `weed server -eachDisk` runs it.
+        package var directory: String?
         package var state: Reported<NodeState>?
         package var version: String?
 
@@ -150,6 +152,10 @@ package struct ClusterReport: Sendable, Codable {
     package var copies: [CopyCount]?
     /// The losses that every connected encoded volume survives.
     package var encodedSurvive: Protection?
+    /// The losses that all data survives, in words, if `weed server -eachDisk` runs any server.
+    package var survives: String?
+    /// Whether the cluster consists of such servers' disks, of which just one works.
+    package var hasOneDiskLeft: Bool?
     /// The number of buckets, and of those that take no writes while some server is off.
     package var buckets, bucketsWithoutSpare: Int?
     /// The addresses of the S3 gateways that have reported recently.

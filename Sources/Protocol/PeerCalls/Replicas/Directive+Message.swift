@@ -41,8 +41,9 @@ extension Directive {
                     currentFor: .microseconds(message.currentMicros)))
         case .standBy:
             action = .standBy(
-                Standby(isMember: message.isMember, witnesses: message.urls, reason: message.reason)
-            )
+                Standby(
+                    isMember: message.isMember, witnesses: message.urls, reason: message.reason,
+                    servesReads: message.servesReads))
         case .reconcile:
             let rule = try known(Reconciliation.Rule(message: message.rule), "rule")
             action = .reconcile(
@@ -92,6 +93,7 @@ extension Directive {
             message.urls = standby.witnesses
             message.isMember = standby.isMember
             message.reason = standby.reason
+            message.servesReads = standby.servesReads
         case .reconcile(let reconciliation):
             code = .reconcile
             sources = reconciliation.sources

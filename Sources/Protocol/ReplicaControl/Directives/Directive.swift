@@ -115,8 +115,13 @@ package struct Standby: Sendable, Hashable {
     package var witnesses: [String]
     /// Why writes are rejected; empty if the pause is brief and writes should wait.
     package var reason: String
+    /// Whether a member that is no witness answers reads until its next fence, because it is the last one.
+    package var servesReads: Bool
 
-    package init(isMember: Bool, witnesses: [String], reason: String = "") {
+    package init(
+        isMember: Bool, witnesses: [String], reason: String = "", servesReads: Bool = false
+    ) {
+        self.servesReads = servesReads
         self.isMember = isMember
         self.witnesses = witnesses
         self.reason = reason
@@ -124,7 +129,8 @@ package struct Standby: Sendable, Hashable {
 
     /// A nonzero checksum of the fields, which the replica reports to confirm that it has them.
     package var id: UInt64 {
-        let text = ([isMember ? "member" : "", reason] + witnesses).joined(separator: "\n")
+        let role = servesReads ? "last member" : isMember ? "member" : ""
+        let text = ([role, reason] + witnesses).joined(separator: "\n")
         return text.stableHash | 1
     }
 }

@@ -35,6 +35,7 @@ public struct ServerReport: Sendable, Equatable {
     package var level = ProtocolLevel.basic
     /// The name of the server's machine; empty if the host of ``url`` names it.
     package var hostID = ""
+    package var ownDisk: OwnDisk?
     package var hasObjectStore = false
     /// The room of each directory, in the order of ``directorySlots``.
     package var rooms: [DirectoryRoom] = []

@@ -80,6 +80,14 @@ public struct MasterPb_Heartbeat: WireMessage {
     public var isCertificateExpiring = false
     public var takesPublicUploads = false
     public var tierWarnings: [String] = []
+    public var diskDevice: String {
+        get { _diskDevice ?? "" }
+        set { _diskDevice = newValue }
+    }
+    public var hasDiskDevice: Bool { _diskDevice != nil }
+    public mutating func clearDiskDevice() { _diskDevice = nil }
+    private var _diskDevice: String?
+    public var diskHoldsMaster = false
     public var unknownFields: [UInt8] = []
     public init() {}
     public mutating func read(_ field: Int, from reader: inout WireReader) throws(WireError) {
@@ -142,6 +150,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         case 1081: try reader.read(&isCertificateExpiring)
         case 1082: try reader.read(&takesPublicUploads)
         case 1083: try reader.read(&tierWarnings)
+        case 1090: try reader.read(&_diskDevice)
+        case 1091: try reader.read(&diskHoldsMaster)
         default: reader.keep()
         }
     }
@@ -204,6 +214,8 @@ public struct MasterPb_Heartbeat: WireMessage {
         writer.write(1081, isCertificateExpiring)
         writer.write(1082, takesPublicUploads)
         writer.write(1083, tierWarnings)
+        writer.write(1090, _diskDevice)
+        writer.write(1091, diskHoldsMaster)
     }
 }
 

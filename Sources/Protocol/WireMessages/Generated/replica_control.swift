@@ -157,6 +157,7 @@ public struct VolumeServerPb_Directive: WireMessage {
     public var urls: [String] = []
     public var isMember = false
     public var reason = ""
+    public var servesReads = false
     public var sources: [VolumeServerPb_DirectiveSource] = []
     public var rule: UInt32 = 0
     public var savesDisplaced = false
@@ -182,6 +183,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         case 8: try reader.read(&urls)
         case 9: try reader.read(&isMember)
         case 10: try reader.read(&reason)
+        case 22: try reader.read(&servesReads)
         case 11: try reader.read(&sources)
         case 12: try reader.read(&rule)
         case 13: try reader.read(&savesDisplaced)
@@ -216,6 +218,7 @@ public struct VolumeServerPb_Directive: WireMessage {
         writer.write(19, directory)
         writer.write(20, goal)
         writer.write(21, currentMicros)
+        writer.write(22, servesReads)
     }
 }
 
