@@ -58,6 +58,12 @@ groups:
         annotations:
           summary: Volumes have been under-replicated or short of shards for 20 minutes
           action: "`weed status` lists them and says why repair is blocked."
+      - alert: WeedDiskDown
+        expr: weed_disk_up == 0
+        for: 1m
+        annotations:
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} is out of service"
+          action: "Replace it before another one fails. `weed status` says what the machine still survives."
       - alert: WeedDirectoryRefusesWrites
         expr: SeaweedFS_volumeServer_disk_error_status > 0
         annotations:

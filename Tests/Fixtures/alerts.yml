@@ -138,6 +138,14 @@ tests:
       - {series: 'up{job="pods", instance="b"}', values: 1 0x19}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="WeedServerDown", alertstate="firing"})', eval_time: 15m, exp_samples: [{value: 1}]}
+  - name: one disk dies, and the server of another restarts
+    interval: 1m
+    input_series:
+      - {series: 'weed_disk_up{dir="/a"}', values: 1 0 0 0}
+      - {series: 'weed_disk_up{dir="/b"}', values: 1 0 1 1}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WeedDiskDown", alertstate="firing"})', eval_time: 1m, exp_samples: []}
+      - {expr: 'count by (dir) (ALERTS{alertname="WeedDiskDown", alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{dir="/a"}', value: 1}]}
   - name: a directory rejects writes
     interval: 1m
     input_series:

@@ -1020,11 +1020,13 @@ paths:
       x-permission: {master: admin}
       parameters:
         - {name: node, in: query, description: The volume server's host:port., schema: {type: string}}
+        - {name: settled, in: query, description: Asks for 503 in place of an empty answer that may be premature., schema: {type: boolean}}
       responses:
         "200":
           description: The directory records, as the manual's on-disk format describes them.
           content: {text/plain: {schema: {type: string}}}
         "401": {$ref: "#/components/responses/NeedsAdmin"}
+        "503": {description: "With `settled`: this master has no records, and knows no leader."}
 
   /vol/server/forget:
     post:
@@ -2332,6 +2334,8 @@ components:
           items: {$ref: "#/components/schemas/CopyCount"}
           description: The connected volumes by their configured number of copies.
         encodedSurvive: {$ref: "#/components/schemas/Protection"}
+        survives: {type: string, description: "With `-eachDisk`: the losses that all data survives, in words."}
+        hasOneDiskLeft: {type: boolean, description: "With `-eachDisk`: present if just one of the disks works."}
         buckets: {type: integer, description: "The S3 buckets. This and the next three are absent without buckets and gateways."}
         bucketsWithoutSpare: {type: integer, description: The buckets whose writes can stop while one server is off.}
         gateways: {type: array, items: {type: string}, description: "Up to 256 S3 gateways that have reported within 20 s."}
@@ -2385,6 +2389,7 @@ components:
         freeBytes: {type: integer, format: int64, description: Their free space.}
         scrubbedAt: {type: integer, format: int64, description: "The oldest last scrub of its scrubbed volumes, in Unix seconds."}
         volumesNeverScrubbed: {type: integer, format: int64}
+        directory: {type: string, description: "With `-eachDisk`: the server's directory."}
         state:
           type: string
           enum: [up, unresponsive, stopping, maintenance, draining, attention, noSlots]

@@ -32,14 +32,15 @@ class Disk:
         self.path, self.kind, self.directory = path, kind, path / "weed"
         path.mkdir()
 
-    def mount_empty(self) -> None:
+    def mount_empty(self, has_directory: bool = True) -> None:
         image = f"{self.path}.img"
         run(["truncate", "--size=400M", image])
         run([f"mkfs.{self.kind}", "-q", image])
         run(["mount", "-o", "loop,noatime", image, str(self.path)])
         os.unlink(image)
         self.device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.path], text=True).strip()
-        self.directory.mkdir()
+        if has_directory:
+            self.directory.mkdir()
 
     def unmount(self) -> None:
         subprocess.run(["umount", "--lazy", self.path], capture_output=True, check=False)

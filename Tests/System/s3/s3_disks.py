@@ -1,0 +1,340 @@
+#!/usr/bin/env python3
+"""Takes `weed server -eachDisk` through the life of a machine with several disks, by the commands of the manual.
+
+    refusals     wrong setups are refused with their fix, and a lone server that is asked for two copies names the flag
+    processes    the children restart, report their metrics through the parent, and end with it
+    swaps        each of three disks fails or is missing, and is replaced live or during a restart
+    mirror       the last of two disks answers reads, takes writes after one command, and fills the next disk
+    conversion   an existing server turns the flag on, loses its system disk, and turns the flag off
+    growth       encoded and replicated data spreads over machines that join
+    late_master  `weed volume` creates no directory that a master which starts with it remembers
+    life         restic and rclone write while four disks fail in turn, data is encoded, and two machines join
+
+The binary is WEED_BINARY. The servers use free ports on loopback, and the disks are in a mount namespace of this script's own.
+"""
+
+import contextlib
+import functools
+import os
+import re
+import shutil
+import signal
+import socket
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+import search_path  # noqa: F401
+from cells import Fault, check, run
+from harness import LOOPBACK, claim_port
+from ledger import follow, follow_in_shell, printed_commands
+from local_cluster import Node, run_scenarios
+from loop_disk import Disk, enter_private_mounts
+from remedy_table import follows
+from s3_client import S3
+from s3_drills import MIB, Objects, Site, manual
+from skips import skip
+
+PAGE = "operations/disks.md"
+# Every wait for a missing disk that these checks rule out is longer than this.
+PROMPT_SECONDS = 45
+
+
+def needs_disks(*programs):
+    def decorate(scenario):
+        @functools.wraps(scenario)
+        def guarded(*arguments):
+            missing = [name for name in ("mkfs.xfs", "xfs_io", *programs) if not shutil.which(name)] + ["the right to mount"] * (not CAN_MOUNT)
+            return skip(f"s3-disks {scenario.__name__}", f"it needs {', '.join(missing)}") if missing else scenario(*arguments)
+        return guarded
+    return decorate
+
+
+def is_free(port):
+    with socket.socket() as probe, contextlib.suppress(OSError):
+        probe.bind((LOOPBACK, port))
+        return True
+    return False
+
+
+class Machines(Site):
+    def consecutive_ports(self, count):
+        while True:
+            first = self.free_port()
+            others = range(first + 1, first + count)
+            if all(port not in self.ports and is_free(port) and is_free(port + 10000) and claim_port(port) for port in others):
+                self.ports.update(others)
+                return first
+
+    def machine(self, directories, *flags, name="one"):
+        """Returns a `weed server` that has not been started."""
+        self.keys()
+        port, s3_port, volume_port = self.free_port(), self.free_port(), self.consecutive_ports(len(directories))
+        node = Node([self.weed, "server", f"-ip={LOOPBACK}", f"-hostId={name}", "-eachDisk", "-dir=" + ",".join(map(str, directories)),
+                     f"-master.dir={self.base / name}", f"-master.port={port}", f"-volume.port={volume_port}", "-volume.minFreeSpace=1MiB",
+                     "-s3", f"-s3.port={s3_port}", f"-s3.config={self.base}/s3.json", *flags], self.base / name, port)
+        node.s3, node.volume_port = S3(s3_port), volume_port
+        self.nodes.append(node), self.masters.append(node)
+        return node
+
+    def boot(self, node):
+        node.start()
+        self.wait("the gateway", lambda: S3(node.s3.port, key=None).expect(200, "GET", "readyz"))
+        return node
+
+    def directories(self, count, name="disk"):
+        return [self.base / f"{name}{number}" for number in range(count)]
+
+    def disks(self, count):
+        disks = [Disk(path, "xfs") for path in self.directories(count)]
+        for disk in disks:
+            self.cleanups.callback(disk.unmount)
+            disk.mount_empty()
+        return disks
+
+    def says(self, text, code=None):
+        return self.wait(f"status to say {text!r}", lambda: self.run("status", code=code, says=text))
+
+    def heals(self, survives="the loss of a disk, but not of the machine"):
+        began = time.monotonic()
+        self.healthy(), self.says(f"Data survives:   {survives}", code=0)
+        check(time.monotonic() - began < PROMPT_SECONDS, "the repair has waited")
+
+    def swap(self, disk):
+        """Replaces a failed disk under the running server, which must have closed its files."""
+        self.says(f"The disk of {disk.directory} is out of service", code=1)
+        self.wait("the disk to be released", lambda: run(["umount", str(disk.path)]) or True)
+        self.says(f"no disk is mounted at {disk.path}", code=1)
+        check(not list(disk.path.iterdir()), "the server has written into the mount point")
+        disk.mount_empty(has_directory=False)
+
+
+def children(node):
+    """Maps the directory of each child process to its pid."""
+    pids = [int(pid) for path in Path(f"/proc/{node.pid}/task").glob("*/children") for pid in path.read_text().split()]
+    return {words[2]: pid for pid in pids if len(words := Path(f"/proc/{pid}/cmdline").read_text().split("\0")) > 2}
+
+
+def is_running(pid):
+    with contextlib.suppress(OSError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    return False
+
+
+def refusals(lab, _):
+    for flags, fix in (("-dir=a,b", "set -master.dir"), ("-master.dir=m", "set -dir="), ("-dir=a,b -master.dir=b/m", "system disk"),
+                       ("-dir=a,a/b -master.dir=m", "inside it"), ("-dir=a,b -master.dir=m -master.defaultReplication=002", "add a disk"),
+                       ("-dir=a,b -master.dir=m -volume.dir.idx=i", "leave out -volume.dir.idx"),
+                       ("-dir=a,b -master.dir=m -volume.publicUrl=files:80", "an address for each directory"),
+                       ("-dir=a,b -master.dir=m -metricsPort=8081", "plus 1 for b")):
+        lab.offline("config", "server", "-eachDisk", *flags.split(), code=2, says=fix)
+    node = lab.machine(lab.directories(2))
+    with socket.create_server((LOOPBACK, node.volume_port + 1)):
+        lab.offline(*node.words[1:], code=1, says=f"the volume server of {lab.base}/disk1: ")
+    lab.masters.clear()
+    node = lab.machine(lab.directories(2, "plain"), "-master.defaultReplication=001", name="two")
+    node.words.remove("-eachDisk")
+    lab.boot(node), lab.says("-eachDisk", code=1)
+    check(b"-eachDisk" in node.s3.send("PUT", "photos").body, "the refusal of a bucket does not name the flag")
+
+
+def processes(lab, random):
+    directories, port = lab.directories(3), lab.free_port()
+    node = lab.boot(lab.machine(directories, f"-metricsPort={port}"))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 10), lab.heals("no loss of a disk: directories share a device"), lab.says("protect nothing", code=0)
+    lab.run("volume degrade", code=1, says="only for a server with -eachDisk of whose disks just one works")
+
+    def metrics():
+        return lab.request(port, "/metrics").body.decode()
+    check(len(described := re.findall(r"^# TYPE (\S+)", text := metrics(), re.MULTILINE)) == len(set(described)), "a metric is described twice")
+    for path in directories:
+        check(f'weed_disk_up{{dir="{path}"}} 1' in text and f'SeaweedFS_volumeServer_max_volumes{{dir="{path}"}}' in text, f"no metrics of {path}")
+    check(str(directories[2]).encode() in lab.request(node.port, "/").body, "the page does not name the directories")
+
+    before = children(node)
+    os.kill(before[str(directories[0])], signal.SIGKILL)
+    lab.wait("a new child", lambda: len(now := children(node)) == 3 and len(set(now.values()) - set(before.values())) == 1)
+    lab.healthy(), objects.fill("b/", 10)
+
+    directories[1].rename(away := lab.base / "away")
+    lab.wait("the metric", lambda: f'weed_disk_up{{dir="{directories[1]}"}} 0' in metrics())
+    lab.says("the directory is missing", code=1), objects.fill("c/", 10), objects.verify()
+    check(not directories[1].exists(), "the missing directory was created")
+    away.rename(directories[1]), lab.healthy()
+
+    pids = children(node).values()
+    check(node.terminate() == 0 and not any(map(is_running, pids)), "the stop has failed, or left a child")
+    pids = children(lab.boot(node)).values()
+    os.kill(min(pids), signal.SIGSTOP), node.signal(signal.SIGKILL)
+    lab.wait("the children to end", lambda: not any(map(is_running, pids)))
+    lab.boot(node), lab.healthy(), objects.verify()
+
+
+@needs_disks()
+def swaps(lab, random):
+    first, second, third = disks = lab.disks(3)
+    # Without its disk, this directory looks like a new one.
+    third.directory.rmdir()
+    third.directory = third.path
+    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 20), lab.heals()
+    with objects.traffic():
+        first.shut_down(), objects.await_changes(), lab.swap(first), lab.heals(), objects.await_changes()
+    objects.verify()
+
+    second.shut_down(), lab.says("out of service"), objects.fill("b/", 10)
+    node.terminate(), second.unmount(), second.mount_empty()
+    lab.boot(node), lab.heals(), objects.verify()
+
+    node.terminate(), third.unmount(), lab.boot(node), lab.says(f"no disk is mounted at {third.path}", code=1)
+    objects.verify(), objects.fill("c/", 10), node.s3.put("more")
+    check(not list(third.path.iterdir()), "the server has written into the mount point")
+    third.mount_empty(has_directory=False), lab.heals(), objects.verify()
+
+
+@needs_disks()
+@follows("volume degrade")
+def mirror(lab, random):
+    disks = lab.disks(2)
+    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 20), lab.heals()
+    for number, disk in enumerate(disks):
+        disk.shut_down(), lab.says("out of service")
+        if number:
+            node.kill(), lab.boot(node)
+        objects.verify()
+        check(lab.request(node.port, "/dir/assign").status == 503, "one copy is written without consent")
+        follow(lab, printed_commands(lab.says("To go on with one copy", code=1))[0])
+        objects.fill(f"{number}/", 10), objects.change(f"a/{number}", None), node.s3.put(f"more{number}"), lab.ask("/dir/assign")
+        lab.says("Writes go on with one copy", code=1), lab.swap(disk), lab.heals(), objects.verify()
+
+
+def conversion(lab, random):
+    directories = lab.directories(3)
+    node = lab.machine(directories)
+    words = list(node.words)
+    plain = [word for word in words if word != "-eachDisk"]
+    node.words = [word for word in plain if not word.startswith("-master.dir")]
+    objects = Objects(lab, lab.boot(node).s3, random)
+    objects.fill("a/", 20), node.terminate()
+    follow_in_shell(lab, lab.offline(*words[1:], code=78, says="the master's state is in the data directory").rpartition("stopped, with ")[2])
+    node.words = words
+    lab.boot(node), follow(lab, printed_commands(lab.says("one copy, which is lost with its disk"))[0])
+    lab.heals("no loss of a disk: directories share a device"), objects.verify()
+
+    node.kill(), shutil.rmtree(node.directory)
+    lab.offline(*words[1:], code=78, says="has no state of its master")
+    lab.paste(manual(PAGE, "The system disk is lost", "weed raft adopt")[0],
+              {"/var/lib/weed": str(node.directory), "/disk1/weed": str(directories[0]), "127.0.0.1:9333": node.address})
+    lab.boot(node), lab.healthy(), objects.verify(), objects.fill("b/", 10), node.terminate()
+
+    lab.offline(*plain[1:], code=78, says="start `weed server` with -eachDisk again")
+    node.words = [*words, "-master.defaultReplication=000"]
+    lab.boot(node), lab.healthy(), lab.paste(manual(PAGE, "Turn it off", "weed volume replication")[0]), lab.healthy(), node.terminate()
+    node.words = plain
+    lab.boot(node), lab.healthy(), objects.verify()
+
+
+def encode(lab, collection):
+    lab.healthy(), lab.paste(manual(PAGE, "Store cold data in less space", "weed volume encode")[0], {"s3_photos": collection})
+    lab.healthy()
+
+
+def grow(lab, first, collection):
+    others = [lab.machine(lab.directories(2, name), name=name) for name in ("two", "three")]
+    peers = "-master.peers=" + ",".join(node.address for node in lab.masters)
+    for node in others:
+        node.words.append(peers), lab.boot(node)
+    lab.wait("three masters", lambda: lab.run("raft list").count("voter") == 2)
+    lab.says("on one machine")
+    lab.wait("an encode with more parity", lambda: lab.paste(manual(PAGE, "Add machines", "weed volume encode")[0], {"s3_photos": collection}))
+    lab.wait("the data to spread", lambda: not lab.active_jobs() and "on one machine" not in lab.run("status"))
+    first.words.append(peers)
+    return others
+
+
+def growth(lab, random):
+    directories = lab.directories(4)
+    node = lab.boot(lab.machine(directories))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 20)
+    plain = sum({path.name: path.stat().st_size for disk in directories for path in disk.glob("s3_photos*.dat")}.values())
+    encode(lab, "s3_photos")
+    sizes = [sum(path.stat().st_size for path in disk.glob("*.s[0-9][0-9]")) for disk in directories]
+    check(min(sizes) > 0 and sum(sizes) < 1.4 * plain, f"{plain} bytes have shards of {sizes}")
+    objects.fill("b/", 20)
+    objects.s3 = grow(lab, node, "s3_photos")[0].s3
+    node.kill(), lab.leader(), objects.verify(), objects.fill("c/", 10)
+
+
+def late_master(lab, _):
+    lab.start(1), lab.ask("/dir/assign")
+    (master,), (server,) = lab.masters, lab.servers
+    lab.servers = []
+    server.terminate(), master.terminate(), shutil.rmtree(server.directory)
+    server.start(), time.sleep(1), master.start()
+    lab.wait("the refusal", lambda: not server.is_running())
+    check("is missing, and held volumes" in server.log() and not server.directory.exists(), f"the directory was created: {server.log()}")
+
+
+@needs_disks("restic", "rclone")
+def life(lab, random):
+    disks = lab.disks(4)
+    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    node.s3.put("backups"), node.s3.put("files")
+    (source := lab.base / "source").mkdir()
+    (lab.base / "password").write_text("secret")
+    done, idle = threading.Event(), threading.Lock()
+
+    def restic(*words):
+        return lab.tool("restic", "--no-cache", "-p", "password", "-r", f"s3:http://{LOOPBACK}:{node.s3.port}/backups", *words)
+
+    def rclone(*words):
+        remote = f":s3,provider=Other,env_auth=true,endpoint='http://{LOOPBACK}:{node.s3.port}':files"
+        return lab.tool("env", "-u", "AWS_CA_BUNDLE", "rclone", "--config=/dev/null", *words, str(source), remote)
+
+    def write():
+        while not done.wait(0.2):
+            with idle, ThreadPoolExecutor(2) as pool:
+                for _ in range(5):
+                    (source / str(random.randrange(60))).write_bytes(random.randbytes(random.choice([100, 30_000, MIB // 3])))
+                for task in pool.submit(restic, "backup", str(source)), pool.submit(rclone, "sync"):
+                    task.result()
+
+    def verify():
+        time.sleep(2)
+        with idle:
+            if writer.done():
+                raise Fault(f"the writers have failed: {writer.exception()}")
+            restic("check", "--read-data"), rclone("check", "--download")
+
+    restic("init")
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            verify()
+            for number, disk in enumerate(disks):
+                if number == 2:
+                    encode(lab, "s3_backups"), verify()
+                disk.shut_down(), lab.says("out of service"), verify()
+                if number % 2:
+                    with idle:
+                        node.terminate(), disk.unmount(), disk.mount_empty(), lab.boot(node)
+                else:
+                    lab.swap(disk)
+                lab.heals(), verify()
+            grow(lab, node, "s3_backups"), verify()
+        finally:
+            done.set()
+
+
+if __name__ == "__main__":
+    CAN_MOUNT = enter_private_mounts()
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, mirror, conversion, growth, late_master, life], Machines)
