@@ -242,19 +242,18 @@ def conversion(lab, random):
     lab.boot(node), lab.healthy(), objects.verify()
 
 
-def encode(lab, collection):
-    lab.healthy(), lab.paste(manual(PAGE, "Store cold data in less space", "weed volume encode")[0], {"s3_photos": collection})
-    lab.healthy()
+def encode(lab, section, volumes):
+    return lab.paste(manual(PAGE, section, "weed volume encode")[0], {"-collection=s3_photos": volumes})
 
 
-def grow(lab, first, collection):
+def grow(lab, first, volumes):
     others = [lab.machine(lab.directories(2, name), name=name) for name in ("two", "three")]
     peers = "-master.peers=" + ",".join(node.address for node in lab.masters)
     for node in others:
         node.words.append(peers), lab.boot(node)
     lab.wait("three masters", lambda: lab.run("raft list").count("voter") == 2)
     lab.says("on one machine")
-    lab.wait("an encode with more parity", lambda: lab.paste(manual(PAGE, "Add machines", "weed volume encode")[0], {"s3_photos": collection}))
+    lab.wait("an encode with more parity", lambda: encode(lab, "Add machines", volumes))
     lab.wait("the data to spread", lambda: not lab.active_jobs() and "on one machine" not in lab.run("status"))
     first.words.append(peers)
     return others
@@ -265,12 +264,13 @@ def growth(lab, random):
     node = lab.boot(lab.machine(directories))
     objects = Objects(lab, node.s3, random)
     objects.fill("a/", 20)
-    plain = sum({path.name: path.stat().st_size for disk in directories for path in disk.glob("s3_photos*.dat")}.values())
-    encode(lab, "s3_photos")
+    files = {path.stem.rpartition("_")[2]: path.stat().st_size for disk in directories for path in disk.glob("s3_photos_*.dat")}
+    volumes, plain = " ".join(files), sum(files.values())
+    lab.healthy(), encode(lab, "Store cold data in less space", volumes), lab.healthy()
     sizes = [sum(path.stat().st_size for path in disk.glob("*.s[0-9][0-9]")) for disk in directories]
     check(min(sizes) > 0 and sum(sizes) < 1.4 * plain, f"{plain} bytes have shards of {sizes}")
     objects.fill("b/", 20)
-    objects.s3 = grow(lab, node, "s3_photos")[0].s3
+    objects.s3 = grow(lab, node, volumes)[0].s3
     node.kill(), lab.leader(), objects.verify(), objects.fill("c/", 10)
 
 
@@ -287,7 +287,7 @@ def late_master(lab, _):
 @needs_disks("restic", "rclone")
 def life(lab, random):
     disks = lab.disks(4)
-    node = lab.boot(lab.machine([disk.directory for disk in disks]))
+    node = lab.boot(lab.machine([disk.directory for disk in disks], "-master.volumeSizeLimitMB=2"))
     node.s3.put("backups"), node.s3.put("files")
     (source := lab.base / "source").mkdir()
     (lab.base / "password").write_text("secret")
@@ -322,7 +322,8 @@ def life(lab, random):
             verify()
             for number, disk in enumerate(disks):
                 if number == 2:
-                    encode(lab, "s3_backups"), verify()
+                    encode(lab, "Store cold data in less space", "-collection=s3_backups"), lab.heals(), verify()
+                    check(any(disk.directory.glob("*.s[0-9][0-9]")), "nothing was encoded")
                 disk.shut_down(), lab.says("out of service"), verify()
                 if number % 2:
                     with idle:
@@ -330,7 +331,7 @@ def life(lab, random):
                 else:
                     lab.swap(disk)
                 lab.heals(), verify()
-            grow(lab, node, "s3_backups"), verify()
+            grow(lab, node, "-collection=s3_backups"), verify()
         finally:
             done.set()
 

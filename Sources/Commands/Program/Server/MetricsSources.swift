@@ -16,7 +16,7 @@ final class MetricsSources: Sendable {
     static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
     private let sources = Mutex<[(part: String, write: Source)]>([])
-    private let children = Mutex<(@Sendable (String) async -> String)?>(nil)
+    private let children = Callback<String, Task<String, Never>>()
     private let hasFailedReload = Callback<Void, Bool>()
     /// The ports with certificates of their own, to which `tls.mode` does not apply.
     private let furtherEndpoints = Mutex<[TLSEndpoint]>([])
@@ -41,7 +41,7 @@ final class MetricsSources: Sendable {
 
     /// Registers the function that adds the metrics of child processes to those of this one.
     func includeChildren(_ merge: @escaping @Sendable (String) async -> String) {
-        children.withLock { $0 = merge }
+        children.set { own in Task { await merge(own) } }
     }
 
     /// Counts a failure to reload a component's own files like one of the security settings.
@@ -76,8 +76,8 @@ final class MetricsSources: Sendable {
             }
             await write(&text)
         }
-        guard only == nil, let merge = children.withLock({ $0 }) else { return text.text }
-        return await merge(text.text)
+        guard only == nil, let merged = children(text.text) else { return text.text }
+        return await merged.value
     }
 
     /// Writes the process-wide metrics under their standard Prometheus and SeaweedFS names.
