@@ -3,9 +3,9 @@ import Cluster
 import Model
 
 /// Decides whether new files and buckets go on with one replica fewer, because a server is away.
-/// The last of a machine's ``DiskServers`` goes on alone, but only after an operator's command.
 ///
-/// The volumes keep their setting, so they get that replica when the server returns.
+/// The volumes keep their setting, so they get that replica when the server returns. The last of
+/// a machine's ``DiskServers`` goes on alone, but only after an operator's command.
 struct ReducedPlacement {
     let topology: Topology
     let layout: LayoutKey

@@ -6,7 +6,7 @@ struct ServerCommand: Runnable, ServerRunnable {
         "server", "Start a master and a volume server in one process.",
         details: """
             weed server -dir=./data -ip=127.0.0.1
-            weed server -eachDisk -dir=/mnt/a/weed,/mnt/b/weed,/mnt/c/weed -master.dir=/var/lib/weed
+            weed server -eachDisk -dir=/disk1,/disk2,/disk3 -master.dir=/var/lib/weed
 
             Volume servers on other machines can join with `weed volume -dir=./data -master=<this \
             machine>:9333`; give them and this server the same -whiteList. The first SIGTERM or \
