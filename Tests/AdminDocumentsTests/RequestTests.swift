@@ -43,6 +43,7 @@ private struct Query: QueryParameters {
                 "encode&volumeId=3&force=true&shards=4+2&survive=dataCenter"
             ),
             (.tier, "tier&volumeId=3"),
+            (.degrade, "degrade&volumeId=3"),
             (.decode(isForced: true), "decode&volumeId=3&force=true"),
             (.verifyShards, "verifyShards&volumeId=3"),
             (.discardShards, "discardShards&volumeId=3"),
@@ -84,7 +85,8 @@ private struct Query: QueryParameters {
         (
             "kind=melt&volumeId=3",
             "kind is required: repair, replication, migrate, remove, discard, delete, merge, "
-                + "accept, forget, encode, tier, decode, verifyShards, discardShards or discardUpload"
+                + "accept, forget, encode, tier, decode, verifyShards, discardShards, "
+                + "discardUpload or degrade"
         ),
         ("kind=forgetServer", "node is required: the host:port of a volume server"),
         ("kind=remove&volumeId=3&force=1", "force must be true or false"),

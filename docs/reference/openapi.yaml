@@ -1223,6 +1223,7 @@ paths:
         | `delete` | | Deletes the volume; on disconnected servers when they return. |
         | `merge` | Optional `node` | Makes the replicas equal: each file's later change wins. `node` adds an unlisted replica's files. |
         | `accept` | Optional `node` | As `/vol/accept`. |
+        | `degrade` | | Lets the last working disk of `-eachDisk` take writes alone. A missing replica needs `accept` first. |
         | `discard` | `node` | Deletes a replica that its server cannot open and the catalog does not list. |
         | `forget` | | Gives up a volume that has no current replica. It is served again if its files return. |
         | `encode` | Optional `shards`, `force`, `dryRun` | Erasure-codes the volume, changes its ratio, or converts SeaweedFS's shards. |
@@ -1240,7 +1241,7 @@ paths:
           schema:
             type: string
             enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards,
-                   discardUpload]
+                   discardUpload, degrade]
         - $ref: "#/components/parameters/volumeId"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: disk, in: query, description: The new disk type., schema: {type: string}}
@@ -1296,7 +1297,7 @@ paths:
           schema:
             type: string
             enum: [repair, replication, migrate, remove, delete, merge, accept, discard, forget, encode, tier, decode, verifyShards, discardShards,
-                   discardUpload, move, drain, placement, forgetServer]
+                   discardUpload, degrade, move, drain, placement, forgetServer]
         - $ref: "#/components/parameters/onlyVolume"
         - {name: node, in: query, description: The server of the replica., schema: {type: string}}
         - {name: directory, in: query, description: The path of the directory to drain., schema: {type: string}}

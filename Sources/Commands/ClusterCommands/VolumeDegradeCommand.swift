@@ -59,23 +59,20 @@ extension VolumeAdmin {
                         + "works; `weed status` says what this cluster needs")
             }
             try await cluster.checkUnlocked()
-            return try await cluster.client.catalog(with: [.underReplicated]).filter {
-                $0.members.count == 1 && $0.mode != .single && $0.ratio == nil
+            return try await cluster.client.catalog([]).filter {
+                !$0.members.isEmpty && $0.mode != .single && $0.ratio == nil
             }.map(\.volume)
         }
 
-        /// Lowers the setting and raises it again, since a lone replica stays writable until a second has joined.
         private static func degrade(_ id: VolumeID, _ cluster: AdminSession)
             async throws(CommandFailure) -> String
         {
             let volume = try await cluster.client.requireVolume(id)
             if volume.lacksMembers { try await cluster.accept(id) }
-            for setting in [.single, volume.info.replication] {
-                do throws(JobFailure) {
-                    try await cluster.perform(.replication(setting), id)
-                } catch {
-                    throw CommandFailure("replication \(setting) was not set: \(error.text)")
-                }
+            do throws(JobFailure) {
+                try await cluster.perform(.degrade, id)
+            } catch {
+                throw CommandFailure("not changed: \(error.text)")
             }
             return "takes writes with one replica, until a second disk works"
         }

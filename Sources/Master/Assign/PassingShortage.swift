@@ -59,8 +59,8 @@ struct PassingShortage {
         if expectsOwnServer, topology.servers.isEmpty {
             return "the volume server has not connected yet"
         }
-        if let lost = servers.first(where: \.lacksOwnDisk),
-            servers.count(where: { !$0.lacksOwnDisk }) < layout.replication.copies
+        if let lost = servers.first(where: { $0.ownDiskFailure != nil }),
+            servers.count(where: { $0.ownDiskFailure == nil }) < layout.replication.copies
         {
             return "the disk of \(lost.path(0)) at \(lost.url) is out of service"
         }

@@ -29,7 +29,9 @@ struct ReducedPlacement {
     }
 
     private var isDegraded: Bool {
-        guard topology.servers.values.contains(where: \.lacksOwnDisk) else { return false }
+        guard topology.servers.values.contains(where: { $0.ownDiskFailure != nil }) else {
+            return false
+        }
         let disks = DiskServers(topology)
         // A reduction for two replicas can only have begun with that command, which spares reading all rows.
         let hasBegun = layout.replication.copies == 2 && topology.reducedLayouts[layout] != nil

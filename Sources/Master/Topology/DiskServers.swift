@@ -1,5 +1,5 @@
 import Allocation
-import Cluster
+package import Cluster
 package import Model
 import ReplicaControl
 
@@ -7,6 +7,7 @@ import ReplicaControl
 package struct DiskServers {
     /// One such server.
     package struct Disk {
+        fileprivate let key: ServerKey
         package let url, host, path: String
         package let own: OwnDisk
         /// Why the disk is out of service; `nil` while it works.
@@ -22,15 +23,19 @@ package struct DiskServers {
         all = topology.sortedServers.compactMap { server in
             guard let own = server.ownDisk, let facts = server.facts else { return nil }
             return Disk(
-                url: server.url, host: facts.host, path: server.path(0), own: own,
-                failure: server.lacksOwnDisk ? server.condition.problems.first?.text ?? "" : nil)
+                key: facts.key, url: server.url, host: facts.host, path: server.path(0), own: own,
+                failure: server.ownDiskFailure)
         }
     }
 
     /// Whether the cluster consists of two or more disks, of which only one works.
-    package var hasOneLeft: Bool {
-        all.count > 1 && all.count == topology.servers.count
-            && all.count { $0.failure == nil } == 1
+    package var hasOneLeft: Bool { last != nil }
+
+    /// The server of that disk.
+    package var last: ServerKey? {
+        let working = all.filter { $0.failure == nil }
+        let isLast = all.count > 1 && all.count == topology.servers.count && working.count == 1
+        return isLast ? working[0].key : nil
     }
 
     /// Whether the last disk takes writes alone, which an operator allows with `weed volume degrade`.

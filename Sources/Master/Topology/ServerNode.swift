@@ -117,6 +117,14 @@ package struct ServerNode: ProtocolPeer {
     /// Whether this is a disk server whose disk is out of service.
     package var lacksOwnDisk: Bool { ownDisk != nil && directories.isEmpty }
 
+    /// Why the disk of a disk server is absent or takes no writes; a lack of space is no failure.
+    package var ownDiskFailure: String? {
+        guard ownDisk != nil else { return nil }
+        if lacksOwnDisk { return condition.problems.first?.text ?? "" }
+        guard rooms[0]?.lacksAtMostSpace == false else { return nil }
+        return condition.problems.first { $0.kind == .unwritable }?.text
+    }
+
     /// The directory of a disk server, by which an operator knows it.
     package var ownPath: String? { ownDisk == nil ? nil : path(0) }
 

@@ -4,6 +4,7 @@ import ReplicaControl
 import Testing
 
 @testable import Cluster
+@testable import DiskSupport
 @testable import Needles
 @testable import Replication
 
@@ -60,8 +61,7 @@ import Testing
             try world.loseSecondDisk()
             // These are the requests of `weed volume degrade`.
             try world.perform(.accept(nil), for: id)
-            try world.perform(.setReplication(.single), for: id)
-            try world.perform(.setReplication(ReplicaPlacement(stored: 1)), for: id)
+            try world.perform(.degrade(to: world.key(0)), for: id)
             try world.put(0, in: id, on: 0)
             try world.delete(1, in: id, on: 0)
             try world.expect(world.health(of: id)?.isHealthy == false, "no healthy verdict")
@@ -70,6 +70,23 @@ import Testing
                 world.machines[0].stop()
                 world.machines[0].start()
             }
+            world.machines[1].server?.outage.end()
+            try world.waitForOrder(id, on: [0, 1])
+            try world.expect(world.contents(id, on: 1) == wanted, "the changes on both disks")
+        }
+    }
+
+    @Test func aVolumeIsDegradedBesideADiskThatTakesNoWrites() {
+        World.play(racks: [2], repairDelay: .seconds(900)) { world in
+            let id = try world.makeDiskVolume(1, on: [0, 1])
+            world.machines[1].server?.outage.begin(.writes)
+            try world.expect(try !world.attempt(0, in: id, on: 0), "no change with one copy")
+            try world.perform(.degrade(to: world.key(0)), for: id)
+            for key in 0..<3 {
+                try world.put(key, in: id, on: 0)
+                try world.run(for: 20 * second)
+            }
+            let wanted = world.contents(id, on: 0)
             world.machines[1].server?.outage.end()
             try world.waitForOrder(id, on: [0, 1])
             try world.expect(world.contents(id, on: 1) == wanted, "the changes on both disks")

@@ -93,7 +93,12 @@ extension World {
             let target = chance(50) ? nil : pick(from: leader.connections)?.key
             return submit(.move(from: key, to: target), id)
         case .repair: return submit(.repair, id)
-        case .setReplication: return submit(.setReplication(anyPlacement), id)
+        case .setReplication:
+            let placement = anyPlacement
+            if machine.isDiskServer, placement == .single, let key {
+                return submit(.degrade(to: key), id)
+            }
+            return submit(.setReplication(placement), id)
         case .remove, .forceRemove:
             guard let key else { return false }
             let rule: RemovalRule =

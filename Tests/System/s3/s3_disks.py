@@ -5,6 +5,7 @@
     processes    the children restart, report their metrics through the parent, and end with it
     swaps        each of three disks fails or is missing, and is replaced live or during a restart
     mirror       the last of two disks answers reads, takes writes after one command, and fills the next disk
+    odd_disks    one of two disks turns read-only, and is replaced by one of another cluster and by one at another path
     conversion   an existing server turns the flag on, loses its system disk, and turns the flag off
     growth       encoded and replicated data spreads over machines that join
     late_master  `weed volume` creates no directory that a master which starts with it remembers
@@ -20,6 +21,7 @@ import re
 import shutil
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -89,8 +91,8 @@ class Machines(Site):
     def directories(self, count, name="disk"):
         return [self.base / f"{name}{number}" for number in range(count)]
 
-    def disks(self, count):
-        disks = [Disk(path, "xfs") for path in self.directories(count)]
+    def disks(self, count, kind="xfs"):
+        disks = [Disk(path, kind) for path in self.directories(count)]
         for disk in disks:
             self.cleanups.callback(disk.unmount)
             disk.mount_empty()
@@ -216,6 +218,33 @@ def mirror(lab, random):
         lab.says("Writes go on with one copy", code=1), lab.swap(disk), lab.heals(), objects.verify()
 
 
+@needs_disks("mkfs.ext4")
+def odd_disks(lab, random):
+    other = lab.boot(lab.machine(foreign := lab.directories(2, "foreign"), name="two"))
+    other.s3.put("theirs"), other.terminate(), lab.masters.clear()
+    first, second = lab.disks(2, "ext4")
+    node = lab.boot(lab.machine([first.directory, second.directory]))
+    objects = Objects(lab, node.s3, random)
+    objects.fill("a/", 10), lab.heals()
+    subprocess.run(["mount", "-o", "remount,abort", first.path], capture_output=True, check=False)
+    follow(lab, printed_commands(lab.says("To go on with one copy", code=1))[0])
+    objects.fill("b/", 10), objects.change("a/0", None)
+    first.unmount(), first.mount_empty(), lab.heals(), objects.verify()
+
+    node.terminate(), first.unmount(), first.mount_empty(has_directory=False), shutil.copytree(foreign[0], first.directory)
+    lab.boot(node), lab.says("it has the volumes of another cluster", code=1), objects.verify()
+
+    node.terminate(), (elsewhere := lab.base / "elsewhere").mkdir()
+    node.words = [word.replace(str(first.directory), str(elsewhere)) for word in node.words]
+    lab.boot(node), lab.heals(), objects.verify(), objects.fill("c/", 10)
+
+    # Without the master's state, nothing remembers the mount points.
+    node.terminate(), shutil.rmtree(node.directory), shutil.rmtree(elsewhere)
+    lab.offline("raft", "adopt", f"-mdir={node.directory}", f"-from={second.directory}/cluster.json", f"-address={node.address}")
+    node.start(), lab.says("the directory is missing", code=1)
+    check(not elsewhere.exists(), "the missing directory was created")
+
+
 def conversion(lab, random):
     directories = lab.directories(3)
     node = lab.machine(directories)
@@ -338,4 +367,4 @@ def life(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, mirror, conversion, growth, late_master, life], Machines)
+    run_scenarios("s3-disks", __doc__, [refusals, processes, swaps, mirror, odd_disks, conversion, growth, late_master, life], Machines)

@@ -214,6 +214,14 @@ extension LeaderView {
         return try server(named: name).key
     }
 
+    private func lastDisk() throws(Refusal) -> ServerKey {
+        guard let key = DiskServers(topology).last else {
+            throw Refusal(
+                406, "this is only for a server with -eachDisk of whose disks just one works")
+        }
+        return key
+    }
+
     /// Looks up the servers of a move, and returns the request for the scheduler.
     func resolve(_ move: MoveRequest) throws(Refusal) -> JobRequest {
         .move(from: try key(of: move.source), to: try key(of: move.target))
@@ -224,6 +232,7 @@ extension LeaderView {
         switch request {
         case .repair: .repair
         case .replication(let setting): .setReplication(setting)
+        case .degrade: .degrade(to: try lastDisk())
         case .migrate(let diskType): .changeDiskType(DiskTypeName.inner(diskType))
         case .remove(let node, let isForced):
             .remove(try server(named: node).key, isForced ? .force : .proof, isTool: false)

@@ -97,7 +97,7 @@ extension Advice {
 
     /// The servers whose problems ``DiskAdvice`` does not describe.
     private var serversWithDisks: [ServerNode] {
-        view.topology.sortedServers.filter { !$0.lacksOwnDisk }
+        view.topology.sortedServers.filter { $0.ownDiskFailure == nil }
     }
 
     private func problems(where isWanted: (DirectoryProblem) -> Bool) -> [String] {

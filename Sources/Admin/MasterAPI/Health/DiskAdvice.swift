@@ -65,7 +65,10 @@ struct DiskAdvice {
         guard let first = lost.first else { return nil }
         let stopsWrites = disks.hasOneLeft && !disks.isDegraded
         var remedy = ""
-        if stopsWrites, advice.health.count(.underReplicated) > 0 {
+        if advice.health.count(.lost, .onlyStale) > 0 || lost.count == disks.all.count {
+            remedy =
+                "The other disks lack data, so bring back what you can before you replace any. "
+        } else if stopsWrites, !summary.copies.isEmpty {
             remedy =
                 "Reads go on, but writes need two disks. To go on with one copy: "
                 + advice.command("volume degrade") + ". "
@@ -73,8 +76,8 @@ struct DiskAdvice {
             remedy = "Writes go on with one copy. "
         }
         remedy +=
-            "Mount a new, empty disk in its place, and the missing copies are restored without a "
-            + "command: see \"Replace a disk\" in the manual."
+            "Mount the disk again, or a new, empty one in its place, and the missing copies are "
+            + "restored without a command: see \"Replace a disk\" in the manual."
         return HealthIssue(
             stopsWrites ? .unwritable : .attention,
             lost.count == 1

@@ -124,6 +124,7 @@ extension Advice {
         case .decode(force: true): command("volume decode -force \(ids)")
         case .decode: command("volume decode \(ids)")
         case .discardShards: command("volume delete -yes -unlistedShards \(ids)")
+        case .degrade: command("volume degrade")
         case .delete: command("volume delete \(ids)")
         case .create, .move, .changeDiskType, .join, .deleteInCollection, .vacuum, .audit, .encode,
             .tier, .verifyShards, .discardUpload:

@@ -10,6 +10,13 @@ struct DiskChannel {
         var masters: String
         /// Why the child must leave its disk alone for a while, if it must.
         var obstacle: String?
+        var foreign: ForeignDisk?
+    }
+
+    /// A directory that the masters have refused, because it belongs to another cluster.
+    struct ForeignDisk: Codable {
+        var directoryID: String?
+        var cluster: String
     }
 
     /// The parent's further messages.
@@ -23,6 +30,7 @@ struct DiskChannel {
         case serving(port: Int, volumes: Int, obstacle: String?)
         case joined, left
         case metrics(String)
+        case foreign(ForeignDisk)
         /// The child is about to exit for this reason.
         case failed(String)
     }

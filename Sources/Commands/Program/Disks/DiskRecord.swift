@@ -33,18 +33,24 @@ struct DiskRecord: Sendable {
     /// Prepares the records of a layout, and removes those of directories that it no longer has.
     ///
     /// A server that has had all directories in one process knows the missing ones only from the
-    /// others, whose own servers are about to forget that.
+    /// others, whose own servers are about to forget that. After the loss of the records, the only
+    /// sign of a missing disk is that the used directories have file systems of their own.
     static func prepare(_ layout: DiskLayout, responsive: [String]) throws(CommandFailure) {
         let disk = PosixDisk()
         let records = layout.paths.map { DiskRecord($0, masterDirectory: layout.masterDirectory) }
         var store = StoreConfiguration(layout.whole)
         store.directories.removeAll { !responsive.contains($0.path) }
+        let usesDisks = records.contains {
+            responsive.contains($0.path) && $0.presentID != nil && $0.mountPoint != nil
+        }
         do throws(DiskError) {
             for record in records {
                 try disk.makeDirectories(record.stateDirectory)
-                guard record.content == nil, responsive.contains(record.path),
-                    VolumeStore.hasUsed(missing: record.path, store)
-                else { continue }
+                guard record.content == nil, responsive.contains(record.path) else { continue }
+                let lacksDisk = usesDisks && record.mountPoint == nil && !disk.exists(record.path)
+                guard lacksDisk || VolumeStore.hasUsed(missing: record.path, store) else {
+                    continue
+                }
                 try record.save(Content(path: record.path))
             }
             let root = "\(layout.masterDirectory)/disks"
@@ -72,6 +78,8 @@ struct DiskRecord: Sendable {
     /// The id of the directory that is at the path now.
     var presentID: String? { VolumeStore.directoryID(at: path) }
 
+    private var mountPoint: String? { MountTable.mountPoint(of: path, apartFrom: masterDirectory) }
+
     /// What the disk's server reports about a usable directory.
     var ownDisk: OwnDisk {
         let device = BlockDevice.name(under: path) ?? ""
@@ -82,7 +90,7 @@ struct DiskRecord: Sendable {
     /// Makes the directory ready for its server, or returns why it cannot be used; blocks.
     func claim() -> String? {
         let known = content
-        let point = MountTable.mountPoint(of: path, apartFrom: masterDirectory)
+        let point = mountPoint
         if let obstacle = absence(known, mountedAt: point) { return obstacle }
         do {
             let id = try VolumeStore.claim(directory: path)

@@ -22,6 +22,8 @@ struct DiskServer: Sendable {
         let own: OwnDisk
         /// Why the server runs without its disk, if it does.
         let obstacle: String?
+        /// Takes the disk out of service, because it belongs to the cluster with this id.
+        let refuse: @Sendable (String) -> Void
     }
 
     private static let sending = Mutex(())
@@ -54,11 +56,16 @@ struct DiskServer: Sendable {
             let record = DiskRecord(path, masterDirectory: layout.masterDirectory)
             let sizeLimit = UInt64(command.master.volumeSizeLimitMB) << 20
             try ServerProcess(process, command.process) { [process, settings, channel] context in
-                let watch = DiskWatch(record: record, logger: context.logger)
+                let watch = DiskWatch(
+                    record: record, foreign: assignment.foreign, logger: context.logger)
                 let obstacle = assignment.obstacle ?? watch.claim()
                 var settings = settings
                 settings.role = Role(
-                    own: obstacle == nil ? record.ownDisk : OwnDisk(), obstacle: obstacle)
+                    own: obstacle == nil ? record.ownDisk : OwnDisk(), obstacle: obstacle
+                ) { cluster in
+                    send(.foreign(.init(directoryID: record.presentID, cluster: cluster)))
+                    watch.restart("the disk belongs to another cluster")
+                }
                 let volume = try await VolumePart.start(
                     settings, process, context, prefix: "volume.", volumeSizeLimit: sizeLimit,
                     masterDirectory: record.stateDirectory)

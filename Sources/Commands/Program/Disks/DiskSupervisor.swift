@@ -19,6 +19,7 @@ final class DiskSupervisor: Sendable {
         /// The last metrics, and how many have arrived.
         var metrics = (text: "", count: 0)
         fileprivate var failure: String?
+        fileprivate var foreign: DiskChannel.ForeignDisk?
     }
 
     struct State {
@@ -96,6 +97,7 @@ final class DiskSupervisor: Sendable {
                 if !state.hasServed { fail(reason) }
             }
             if isFault { logger.error("the volume server of \(path) has ended: \(reason)") }
+            assignment.foreign = child.foreign ?? assignment.foreign
             let hasRested = assignment.obstacle != nil && !isFault
             assignment.obstacle =
                 failures >= Self.failureLimit && !hasRested
@@ -150,6 +152,7 @@ extension DiskSupervisor.Child {
             self.volumes = volumes
             self.obstacle = obstacle
         case .joined: hasJoined = true
+        case .foreign(let disk): foreign = disk
         case .left: hasLeft = true
         case .metrics(let text): metrics = (text, metrics.count + 1)
         case .failed(let reason): failure = reason

@@ -17,6 +17,7 @@ struct DiskWatch: Sendable {
     private static let restSeconds = 30
 
     let record: DiskRecord
+    let foreign: DiskChannel.ForeignDisk?
     let logger: Logger
 
     /// Returns why the disk cannot be used, and then goes on trying it; blocks for a limited time.
@@ -24,18 +25,20 @@ struct DiskWatch: Sendable {
         let outcome = Mutex<String??>(nil)
         let answered = Semaphore()
         SystemThread.detach(name: "disk-watch") {
-            var obstacle = record.claim()
-            let isFirst = outcome.withLock { [obstacle] outcome in
+            let obstacle = attempt()
+            let isFirst = outcome.withLock { outcome in
                 defer { outcome = outcome ?? .some(obstacle) }
                 return outcome == nil
             }
             answered.signal()
             if isFirst, obstacle == nil { return }
-            while obstacle != nil {
+            var latest = obstacle
+            while latest != nil, latest == obstacle {
                 sleep(1)
-                obstacle = record.claim()
+                latest = attempt()
             }
-            restart("the disk can be used")
+            // Another obstacle needs a restart too, or status would go on naming the first.
+            restart(latest ?? "the disk can be used")
         }
         _ = answered.wait(Self.claimTime)
         return outcome.withLock { outcome in
@@ -43,6 +46,11 @@ struct DiskWatch: Sendable {
             outcome = .some(obstacle)
             return obstacle
         }
+    }
+
+    private func attempt() -> String? {
+        guard let foreign, foreign.directoryID == record.presentID else { return record.claim() }
+        return "it has the volumes of another cluster, \(foreign.cluster)"
     }
 
     /// Tries the disk again after a while.
@@ -69,7 +77,8 @@ struct DiskWatch: Sendable {
         }
     }
 
-    private func restart(_ reason: String) -> Never {
+    /// Ends this process, which the parent then starts anew.
+    func restart(_ reason: String) -> Never {
         logger.notice("restarting the disk's volume server: \(reason)")
         LogQueue.standardError?.flush(within: .seconds(1))
         _exit(DiskChannel.restartCode)

@@ -125,7 +125,9 @@ struct VolumePart: Sendable {
             masters: settings.masters.masters, memory: memory, remember: { writer.save($0) })
         heartbeat.isMemorySaved = file.isInEveryDirectory
         heartbeat.id = settings.id ?? ""
-        if settings.masters.isGiven {
+        if let role = settings.role {
+            heartbeat.refuse = { role.refuse($0.own.topologyID) }
+        } else if settings.masters.isGiven {
             heartbeat.refuse = { context.fail(.state(file.refusal(of: $0))) }
         }
         return (

@@ -12,15 +12,23 @@ struct LostDisks {
     private let set: ReplicaSet
     /// Whether the volume has no witness, and waits only for members on lost disks.
     let explainWait: Bool
+    /// Whether the repair delay is pointless, because other disks have taken the places of the lost
+    /// ones, or would stop a bucket.
+    let needRepairNow: Bool
 
     init(_ set: ReplicaSet, _ map: some ClusterMap, _ conditions: Conditions) {
         self.set = set
         let evidence = ReplicaEvidence(set)
+        let places = set.missing.compactMap { map.diskServer(without: $0.directory) }
+        let areLost =
+            !places.isEmpty && places.count == set.missing.count && !conditions.isWarmingUp
         explainWait =
-            Self.mayExplainWait(of: set) && !conditions.isWarmingUp
-            && set.responsive.count == set.members.count
-            && set.missing.allSatisfy { map.hasLostDisk(of: $0.directory) }
+            areLost && Self.mayExplainWait(of: set) && set.responsive.count == set.members.count
             && evidence.doesMemberVouch && !evidence.isCatalogOutdated
+        let stopsBucket = set.kind.holdsNames && set.members.count < set.quorum
+        needRepairNow =
+            areLost && (explainWait || set.hasSource)
+            && (stopsBucket || places.allSatisfy { !$0.directories.isEmpty })
     }
 
     /// Whether the volume waits for members, and uses disk servers, whose news mark no volume for a check.
@@ -36,11 +44,10 @@ struct LostDisks {
 }
 
 extension ClusterMap {
-    /// Returns whether the disk server that had a directory now has no disk, or a new one.
-    fileprivate func hasLostDisk(of directory: DirectoryID) -> Bool {
-        guard server(holding: directory) == nil, let row = catalog.directories[directory],
-            let server = connectedServers.first(where: { $0.url == row.url })
-        else { return false }
-        return server.isDiskServer && (server.directories.isEmpty || row.replacedAt != nil)
+    /// Returns the disk server that had a missing directory, and now has no disk or another one.
+    fileprivate func diskServer(without directory: DirectoryID) -> ConnectedServer? {
+        guard server(holding: directory) == nil, let row = catalog.directories[directory]
+        else { return nil }
+        return connectedServers.first { $0.url == row.url && $0.isDiskServer }
     }
 }

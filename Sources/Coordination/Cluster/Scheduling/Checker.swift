@@ -172,9 +172,11 @@ struct Checker<Map: ClusterMap> {
         guard let since = note.degradedSince, let delay = planner.scheduler.settings.repairDelay
         else { return false }
         let replacements = DiskReplacements(map.catalog, planner.conditions, repairDelay: delay)
-        let isLost =
+        let lostDisks = lostDisks
+        let isReplaced =
             (set.hasSource || lostDisks.explainWait)
             && replacements.explainAbsence(of: set.awaited.map(\.directory))
+        let isLost = isReplaced || lostDisks.needRepairNow
         return (isLost || note.hasReached(since + delay, now: now)) && !awaitsLateMember()
     }
 

@@ -13,6 +13,8 @@ package enum JobRequest: Sendable, Hashable {
     /// Replaces missing replicas now, without the repair delay.
     case repair
     case setReplication(ReplicaPlacement)
+    /// Lets the member on this server take writes alone, until a repair has added another.
+    case degrade(to: ServerKey)
     /// Adds a replica to the members after an external tool, such as SeaweedFS's shell, copied it.
     case join(ServerKey)
     /// Deletes the replica on one server.
@@ -74,6 +76,8 @@ package struct MemberChange: Sendable, Hashable {
     package var replication: ReplicaPlacement?
     /// Whether the change may leave too few members to accept writes.
     package var permitsFewer = false
+    /// Whether the only member that stays takes writes, although the setting asks for more.
+    var goesAlone = false
     /// Whether to merge the members, along with the replica on `mergeSource` if that is set.
     package var merges = false
     package var mergeSource: ServerKey?

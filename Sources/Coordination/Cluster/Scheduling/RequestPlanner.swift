@@ -9,7 +9,7 @@ extension JobRequest {
         switch self {
         case .discardShards, .discardUpload, .delete, .deleteInCollection, .remove, .accept: true
         case .create, .move, .changeDiskType, .repair, .setReplication, .join, .discard, .merge,
-            .forget, .vacuum, .audit, .encode, .decode, .verifyShards, .tier:
+            .forget, .vacuum, .audit, .encode, .decode, .verifyShards, .tier, .degrade:
             false
         }
     }
@@ -19,7 +19,7 @@ extension JobRequest {
         case .create: .create
         case .move, .changeDiskType: .move
         case .repair: .repair
-        case .setReplication: .replication
+        case .setReplication, .degrade: .replication
         case .join: .join
         case .remove, .discard, .discardShards, .discardUpload: .remove
         case .delete, .deleteInCollection: .delete
@@ -96,6 +96,7 @@ struct RequestPlanner<Map: ClusterMap> {
             // One setting may be asked of many volumes, so names keep what they need, and do not fail.
             let names = NamesPlanner(planner: planner, set: set)
             return try change(set, to: names?.raised(replication) ?? replication)
+        case .degrade(let server): return try degrade(set, to: server)
         case .join(let server): return try join(server, set)
         case .merge(let server): return try merge(set, including: server)
         case .changeDiskType(let type):
@@ -254,6 +255,27 @@ struct RequestPlanner<Map: ClusterMap> {
         }
         return try planner.resize(
             set, to: replication, domain: shards.domain(following: replication))
+    }
+
+    /// Plans a single commit, so that no interruption can leave the volume with a lower setting.
+    private func degrade(_ set: ReplicaSet, to key: ServerKey) throws(Obstacle) -> Job {
+        guard set.responsive.contains(where: { $0.server.key == key }) else {
+            throw Obstacle(.refused, "\(try connected(key).url) has no current replica of it")
+        }
+        guard set.row.mode != .single else { return Job(.replication, set, []) }
+        guard set.row.encodings.listed.isEmpty else {
+            throw Obstacle(.refused, "an encoded volume needs two replicas")
+        }
+        if set.lacksMembers { try planner.requireAllMembers(set) }
+        guard set.row.mode == .epochs else {
+            throw Obstacle(
+                set.canLeaveCompatibility ? .busy : .refused,
+                "volume \(set.id) is in compatibility mode: see weed status")
+        }
+        let change = MemberChange(
+            drop: set.members.filter { $0.server.key != key }.map(\.directory),
+            replication: set.row.replication, goesAlone: true)
+        return Job(.replication, set, [.reconfigure(change)])
     }
 
     private func join(_ key: ServerKey, _ set: ReplicaSet) throws(Obstacle) -> Job {

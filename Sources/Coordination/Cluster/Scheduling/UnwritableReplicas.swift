@@ -29,6 +29,8 @@ struct UnwritableReplicas<Map: ClusterMap> {
 
     /// Returns `false` for a non-member that would only fail to catch up, and fill its disk.
     func mayRejoin(_ replica: ObservedReplica) -> Bool {
+        // Such a second member would end the writes that a lone one takes.
+        if set.row.mode == .single, replica.isUnwritable { return false }
         if planner.scheduler.notes[set.id]?.sidelined.contains(replica.directory) == true {
             return false
         }
@@ -100,7 +102,7 @@ struct UnwritableReplicas<Map: ClusterMap> {
         guard replica.isUnwritable, !planner.map.isDrained(replica),
             let space = planner.map.space(under: replica)
         else { return true }
-        return space.isOpen || space.lendsReserve || space.freeBytes == 0
+        return space.lacksAtMostSpace
     }
 
 }

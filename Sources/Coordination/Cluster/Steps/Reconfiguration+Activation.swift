@@ -22,8 +22,11 @@ extension Reconfiguration {
                 timeout: Reconfiguration.fenceTimeout)
         }
         guard members.count >= quorum else { return }
-        // A lone replica keeps its old replication setting until a second replica has joined.
-        let setting = row.mode == .single && replication.copies > 1 ? nil : replication
+        // A lone replica gets the volume's setting only once a second replica has joined. Until
+        // then it keeps its old one, unless it is the last disk's, which has had a second.
+        let isLastDisk = members[0].replica.server.isDiskServer && row.encodings.listed.isEmpty
+        let loneSetting: ReplicaPlacement? = isLastDisk ? .single : nil
+        let setting = row.mode == .single && replication.copies > 1 ? loneSetting : replication
         try await activate(members.map(\.replica), in: epoch) { member in
             Activation(
                 mode: row.mode, replication: setting,

@@ -61,7 +61,8 @@ struct Reconfiguration: Sendable {
     private var choice: ContentChoice { ContentChoice(job: job, set: self.set, change: change) }
     /// The number of members that the new epoch needs to accept writes.
     var quorum: Int {
-        self.set.row.mode == .single && added == nil ? 1 : replication.writeQuorum
+        let isAlone = change.goesAlone || (self.set.row.mode == .single && added == nil)
+        return isAlone ? 1 : replication.writeQuorum
     }
 
     init(_ job: JobRun, _ change: MemberChange) throws(StepError) {
@@ -321,7 +322,8 @@ struct Reconfiguration: Sendable {
         }
         // Slow replicas get a second, longer wait. If the epoch can do without them, they get it only
         // beside others that were slow too, since excluding one of several slow disks gains nothing.
-        let isEnough = canFormEpoch(fencedMembers()) && (change.isEmpty || job.job.kind.isControl)
+        let mayLeaveOut = change.isEmpty || change.goesAlone || job.job.kind.isControl
+        let isEnough = canFormEpoch(fencedMembers()) && mayLeaveOut
         let othersDelay = results.compactMap { try? $0.get().delay }.max() ?? .zero
         let timeout = isEnough ? othersDelay * Reconfiguration.slownessFactor : JobRun.shortTimeout
         let slow = results.indices.filter { index in

@@ -7,6 +7,8 @@ package import ReplicaControl
 package enum OperatorRequest: Sendable, Hashable {
     case repair
     case replication(ReplicaPlacement)
+    /// Lets the last working disk of a machine take writes alone.
+    case degrade
     case migrate(diskType: String)
     case remove(node: String, isForced: Bool)
     /// Deletes a replica that its server cannot open.
@@ -25,7 +27,7 @@ package enum OperatorRequest: Sendable, Hashable {
     /// The values of the parameter `kind`.
     package enum Kind: String, Sendable, CaseIterable {
         case repair, replication, migrate, remove, discard, delete, merge, accept, forget
-        case encode, tier, decode, verifyShards, discardShards, discardUpload
+        case encode, tier, decode, verifyShards, discardShards, discardUpload, degrade
 
         /// Whether `/vol/job` takes `dryRun` with this kind.
         ///
@@ -34,7 +36,7 @@ package enum OperatorRequest: Sendable, Hashable {
             switch self {
             case .encode, .tier, .decode, .discardShards: true
             case .repair, .replication, .migrate, .remove, .discard, .delete, .merge, .accept,
-                .forget, .verifyShards, .discardUpload:
+                .forget, .verifyShards, .discardUpload, .degrade:
                 false
             }
         }
@@ -55,6 +57,7 @@ package enum OperatorRequest: Sendable, Hashable {
         }
         return switch self {
         case .repair: query(.repair)
+        case .degrade: query(.degrade)
         case .replication(let setting): query(.replication, ["replication": "\(setting)"])
         case .migrate(let diskType): query(.migrate, ["disk": diskType])
         case .remove(let node, let isForced):
@@ -86,6 +89,7 @@ package enum OperatorRequest: Sendable, Hashable {
         }
         switch kind {
         case .repair: self = .repair
+        case .degrade: self = .degrade
         case .replication: self = .replication(try query.replication())
         case .migrate: self = .migrate(diskType: try query.diskType())
         case .remove:

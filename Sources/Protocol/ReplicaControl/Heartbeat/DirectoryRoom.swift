@@ -25,6 +25,9 @@ package struct DirectoryRoom: Sendable, Hashable {
     /// not grow with the volumes.
     package var reserve: VacuumReserve?
 
+    /// Whether the directory is open or full, as opposed to failing or being drained.
+    package var lacksAtMostSpace: Bool { isOpen || lendsReserve || freeBytes == 0 }
+
     package init(fileSystem: UInt32, freeBytes: UInt64, _ space: SpaceReport, isOpen: Bool) {
         self.init(
             fileSystem: fileSystem, freeBytes: freeBytes, usableBytes: space.usable, isOpen: isOpen,

@@ -132,13 +132,23 @@ final class MirroredBucketChecker {
 
     func beginTakeover(by site: SimulatedSite) {
         endHistory()
+        let now = World.origin + site.world.now + site.world.machines[0].clockOffset
+        takeover = (site, UInt64(now) * 1000, tags(on: site))
+    }
+
+    /// Notes what a standby has when it is asked to take over, since the mirror copies until then.
+    func willPromote(_ site: SimulatedSite) {
+        guard takeover?.site === site, site.state.role == .standby else { return }
+        takeover?.tags = tags(on: site)
+    }
+
+    private func tags(on site: SimulatedSite) -> [BucketName: Set<UInt64>] {
         var tags: [BucketName: Set<UInt64>] = [:]
         for bucket in buckets(on: site)
         where bucket.volumes.names.isEmpty || !bucket.nameMembers.isEmpty {
             tags[bucket.name] = Set(bucket.records().map(\.tag))
         }
-        let now = World.origin + site.world.now + site.world.machines[0].clockOffset
-        takeover = (site, UInt64(now) * 1000, tags)
+        return tags
     }
 
     func save(_ bytes: ByteBuffer, at offset: UInt64, of object: ResolvedObject) {

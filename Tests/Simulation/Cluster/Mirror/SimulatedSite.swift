@@ -166,6 +166,9 @@ final class SimulatedSite: SiteAccess, @unchecked Sendable {
             if case .deleteVolume(let id) = request.change, request.expected == state {
                 mirror.ledger.checkDeletion(of: id, on: self)
             }
+            if case .promote(_, isPlanned: false) = request.change {
+                mirror.gateways?.checker.willPromote(self)
+            }
             try await keeper().perform(request)
         }
     }
