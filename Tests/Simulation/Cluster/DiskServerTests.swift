@@ -48,6 +48,7 @@ import Testing
             try world.waitForOrder(id, on: [0, 1])
             try world.put(0, in: id, on: 0)
             world.machines[1].server?.outage.begin(.allCalls)
+            try world.run(for: 15 * second)
             if let backup = world.machines[0].backup { world.machines[0].restore(backup) }
             world.machines[0].start()
             try world.run(for: 15 * second)
@@ -103,6 +104,7 @@ extension World {
     /// Lets the second disk fail, and restarts the server of the first.
     fileprivate func loseSecondDisk() throws {
         machines[1].server?.outage.begin(.allCalls)
+        try run(for: 15 * second)
         machines[0].stop()
         machines[0].start()
         try run(for: 15 * second)
