@@ -174,6 +174,8 @@ import Testing
         }
         try preview("bucket undelete", "-within=1h pics", says: "no bucket pics", code: 1)
         try preview("bucket create", "pics", says: "would be created")
+        // Tests/System/s3/s3_disks.py has the dry run that needs a dead disk.
+        try preview("volume degrade", "", says: "only for a server with -eachDisk", code: 1)
         try preview("volume decode", "1", says: "nothing would be changed")
         try preview("volume merge", "-yes 1", says: "no file would change")
         try preview("cluster balance", "-now", says: "\(first): holds")

@@ -9,19 +9,15 @@ public struct SampleFile {
     /// Generates top-level settings from `whole` (`weed server`), and a table for each of `parts`
     /// (`weed master`, `weed volume`).
     ///
-    /// `about` is the header comment, without `#`. An `optionalPart` gets no table, because TOML forbids
-    /// one with the name of the setting that turns the part on.
-    public init(_ about: String, whole: Command, parts: [Command], optionalPart: String? = nil) {
+    /// `about` is the header comment, without `#`. A file that `isComplete` also has the settings that
+    /// only `whole` knows. They get no table, because TOML forbids one with the name of a setting (`s3`).
+    public init(_ about: String, whole: Command, parts: [Command], isComplete: Bool = false) {
         let whole = whole.flags
         let parts = parts.map(\.flags)
         addComment(about)
         let ofParts = parts.map { $0.tableName + "." }
-        for entry in whole.entries where parts.contains(where: { $0.knows(entry) }) {
+        for entry in whole.entries where isComplete || parts.contains(where: { $0.knows(entry) }) {
             if !ofParts.contains(where: { entry.names.first?.hasPrefix($0) == true }) { add(entry) }
-        }
-        for entry in whole.entries {
-            guard let name = entry.names.first else { continue }
-            if String(name.prefix { $0 != "." }) == optionalPart { add(entry) }
         }
         for part in parts {
             let prefix = part.tableName + "."

@@ -212,6 +212,7 @@ def mirror(lab, random):
         if number:
             node.kill(), lab.boot(node)
         objects.verify()
+        lab.says("To go on with one copy", code=1), lab.run("volume degrade -dryRun", says="would take writes with one replica")
         check(lab.request(node.port, "/dir/assign").status == 503, "one copy is written without consent")
         follow(lab, printed_commands(lab.says("To go on with one copy", code=1))[0])
         objects.fill(f"{number}/", 10), objects.change(f"a/{number}", None), node.s3.put(f"more{number}"), lab.ask("/dir/assign")

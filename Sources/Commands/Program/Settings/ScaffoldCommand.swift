@@ -86,7 +86,7 @@ struct ScaffoldCommand: Previewable {
         switch kind {
         case .weed:
             ScaffoldCommand.settings(
-                [MasterCommand.command, VolumeCommand.command], optionalPart: "s3")
+                [MasterCommand.command, VolumeCommand.command], isComplete: true)
         case .master: ScaffoldCommand.settings([MasterCommand.command])
         case .volume: ScaffoldCommand.settings([VolumeCommand.command])
         case .security: ScaffoldCommand.security
@@ -96,7 +96,7 @@ struct ScaffoldCommand: Previewable {
     }
 
     /// Returns a sample of `weed.toml` with the settings of these commands.
-    private static func settings(_ parts: [Command], optionalPart: String? = nil) -> String {
+    private static func settings(_ parts: [Command], isComplete: Bool = false) -> String {
         SampleFile(
             """
             Configuration for weed, read with -options=weed.toml. Each setting is shown with its \
@@ -108,7 +108,7 @@ struct ScaffoldCommand: Previewable {
             `weed master` and `weed volume` read the same file. Settings above the first table \
             apply to both; when they run as separate processes, these may also be set in [master] \
             or [volume].
-            """, whole: ServerCommand.command, parts: parts, optionalPart: optionalPart
+            """, whole: ServerCommand.command, parts: parts, isComplete: isComplete
         ).text
     }
 
