@@ -32,9 +32,7 @@ struct DiskAdvice {
     var survival: String {
         let health = advice.health
         if health.isWarmingUp { return "unknown until all disks have reported" }
-        if health.count(.lost, .onlyStale, .underReplicated) + health.count(.shardsMissing)
-            + health.count(.shardsLost) > 0
-        {
+        if health.count(.lost, .onlyStale, .underReplicated, .shardsMissing, .shardsLost) > 0 {
             return "perhaps no further loss: copies are missing"
         }
         if singleCopyCount > 0 {

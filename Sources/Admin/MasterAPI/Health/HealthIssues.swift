@@ -15,8 +15,12 @@ struct HealthIssues {
     let core: MasterCore
 
     /// Returns all health issues that this master knows of.
-    func all(_ view: ClusterView) -> [HealthIssue] {
-        directoryIssues(view.masters) + peerHealthIssues + failedReloads(view) + clusterIssues(view)
+    func all(_ view: ClusterView) -> [HealthIssue] { all(view, LeaderSurvey(view, core)) }
+
+    /// Like ``all(_:)``, for a caller that uses the survey of `view` too.
+    func all(_ view: ClusterView, _ survey: LeaderSurvey?) -> [HealthIssue] {
+        directoryIssues(view.masters) + peerHealthIssues + failedReloads(view)
+            + clusterIssues(view, survey)
             + core.accessIssues + expiringCertificates(view)
             + ClusterClocks(
                 view.leader?.view.topology, followers: core.followers.reports,
@@ -120,26 +124,14 @@ struct HealthIssues {
         ]
     }
 
-    /// Returns the losses that a cluster with `-eachDisk` survives, or `nil` for any other.
-    func survival(_ view: ClusterView, _ summary: ClusterSummary) -> String? {
-        view.leader.flatMap { DiskAdvice(advice($0, view), summary)?.survival }
-    }
-
-    private func advice(_ leader: ClusterView.LeaderHealth, _ view: ClusterView) -> Advice {
-        Advice(
-            leader, master: core.advertised, view.masters.raftStatus.catalogBlockers,
-            backups: BackupHealth(core).all)
-    }
-
-    private func clusterIssues(_ view: ClusterView) -> [HealthIssue] {
+    private func clusterIssues(_ view: ClusterView, _ survey: LeaderSurvey?) -> [HealthIssue] {
         guard view.masters.shownLeader != nil else { return [noLeader(view.masters)] }
-        guard let leader = view.leader else { return [] }
-        let advice = advice(leader, view)
+        guard let survey else { return [] }
+        let leader = survey.leader
+        let advice = survey.advice
         let mirror = MirrorHealth(leader.view)?.issues(master: core.advertised) ?? []
         let gateways = GatewayHealth(leader.view).issues(master: core.advertised)
-        let summary = ClusterSummary(
-            leader, defaultReplication: core.configuration.defaultReplication)
-        let disks = DiskAdvice(advice, summary)?.issues ?? []
+        let disks = survey.disks?.issues ?? []
         let told =
             advice.servers + gateways + leader.drains.map(advice.drain) + leader.view.pauses
             + mirror
@@ -162,7 +154,7 @@ struct HealthIssues {
         }
         let copied = leader.view.scheduler.running.values.reduce(0.0) { $0 + Double($1.copied) }
         let forecasts = SpaceForecast(history: leader.view.history, copiedBytes: copied).issues(
-            summary.usable)
+            survey.summary.usable)
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all

@@ -27,20 +27,21 @@ struct ReportRoute {
             reply.retryAfter = 1
             return reply
         }
+        let survey = LeaderSurvey(cluster, core)
         var report = ClusterReport(
             isLeader: view.isOwn && !isForwarded,
-            troubles: HealthIssues(core: core).all(cluster).map { ClusterReport.Trouble($0) },
+            troubles: HealthIssues(core: core).all(cluster, survey).map {
+                ClusterReport.Trouble($0)
+            },
             masters: MasterRow.rows(core, view, peers).map { ClusterReport.MasterEntry($0) })
         report.leader = view.shownLeader?.http
         report.topologyId = core.topologyID
         report.version = core.configuration.version
-        if let leader = cluster.leader {
-            report.add(leader, peers)
+        if let survey {
+            report.add(survey.leader, peers)
             report.add(BackupHealth(core))
-            let summary = ClusterSummary(
-                leader, defaultReplication: core.configuration.defaultReplication)
-            report.add(summary)
-            report.survives = HealthIssues(core: core).survival(cluster, summary)
+            report.add(survey.summary)
+            report.survives = survey.disks?.survival
         }
         return .document(report, pretty: pretty)
     }

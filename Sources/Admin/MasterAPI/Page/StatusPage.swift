@@ -48,7 +48,8 @@ enum StatusPage {
     ) -> HTML {
         let view = ClusterView.of(core)
         let masters = MasterRow.rows(core, view.masters, peers)
-        var page = frame(core, HealthIssues(core: core).all(view), verdict: "")
+        let survey = LeaderSurvey(view, core)
+        var page = frame(core, HealthIssues(core: core).all(view, survey), verdict: "")
         if !masters.isEmpty {
             page.facts = [
                 ("Masters up", "\(masters.count(where: \.state.isUp)) of \(masters.count)")
@@ -56,13 +57,13 @@ enum StatusPage {
         }
         let own = Table<MasterRow>.masters(address).html(masters, of: masters.count)
         page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
-        if let leader = view.leader {
+        if let survey {
+            let leader = survey.leader
+            let summary = survey.summary
             let topology = leader.view.topology
             let volumes = VolumeTableRow.rows(topology)
-            let summary = ClusterSummary(
-                leader, defaultReplication: core.configuration.defaultReplication)
             describe(summary, volumes, topology, on: &page)
-            if let survival = HealthIssues(core: core).survival(view, summary) {
+            if let survival = survey.disks?.survival {
                 page.summary += "<p>Data survives \(survival).</p>"
             }
             for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
