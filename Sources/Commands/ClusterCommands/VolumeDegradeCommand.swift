@@ -26,7 +26,7 @@ extension VolumeAdmin {
         func preview(_ preview: Preview) throws {
             try AdminSession.reading(admin.masters) { cluster in
                 for id in try await Degrade.stopped(cluster) {
-                    await preview.ask(volume: id) { "would take writes with one replica" }
+                    preview.add(volume: id) { "would take writes with one replica" }
                 }
             }
         }

@@ -61,16 +61,16 @@ package struct DirectoryProblem: Sendable, Equatable {
     }
 
     package static func unusable(_ reason: String) -> String {
-        "not used, and its volumes are not served: \(reason); restart the server once that is fixed"
+        absent("\(reason); restart the server once that is fixed")
     }
 
-    /// Returns the message of a disk server without its disk, which needs no restart.
+    /// Returns the message of an unused directory without the advice to restart, as a disk server needs none.
     package static func absent(_ reason: String) -> String {
         "not used, and its volumes are not served: \(reason)"
     }
 
     package static func failed(_ error: String) -> String {
-        "not used, and its volumes are not served: the disk cannot be read (\(error))"
+        absent("the disk cannot be read (\(error))")
     }
 
     package static func outdated(mark: String) -> String {

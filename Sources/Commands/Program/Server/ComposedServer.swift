@@ -20,12 +20,7 @@ enum ComposedServer {
         let facts = StartFacts(process: process, master: (settings, master.ports))
         return ServerProcess.Running(
             settle: { _ = await master.hasLeader(within: ComposedServer.leaderTime) },
-            report: { [facts] in
-                var facts = facts
-                facts.cluster = master.service.report
-                facts.masterHost = master.service.advertisedHost
-                return StartReport(facts, took: $0, listening: context.listening).lines
-            },
+            report: { report(facts, master, gateway: nil, took: $0, context) },
             stops: [{ await master.stop() }])
     }
 
@@ -80,18 +75,25 @@ enum ComposedServer {
                         metadata: ["seconds": "\(ComposedServer.joinTime)"])
                 }
             },
-            report: { [facts, gateway] in
-                var facts = facts
-                facts.cluster = master.service.report
-                facts.masterHost = master.service.advertisedHost
-                return StartReport(facts, took: $0, listening: context.listening).lines
-                    + [gateway?.report].compactMap(\.self)
+            report: { [facts, gateway] in report(facts, master, gateway: gateway, took: $0, context)
             },
             loadNewVolumes: { try await volume.service.loadNewVolumes() },
             stops: [
                 { [gateway] in await gateway?.stop() }, { _ = await volume.leave() },
                 { await supervised.stop() }, { await volume.stop() },
             ])
+    }
+
+    /// Returns the startup report of a process with a master, which knows its cluster only by now.
+    private static func report(
+        _ facts: StartFacts, _ master: MasterPart, gateway: GatewayPart?, took time: Duration,
+        _ context: ServerProcess.Context
+    ) -> [String] {
+        var facts = facts
+        facts.cluster = master.service.report
+        facts.masterHost = master.service.advertisedHost
+        return StartReport(facts, took: time, listening: context.listening).lines
+            + [gateway?.report].compactMap(\.self)
     }
 }
 
@@ -128,11 +130,8 @@ extension ComposedServer {
             report: { [gateway] in
                 var facts = StartFacts(
                     process: process, master: (configuration.master, master.ports))
-                facts.cluster = master.service.report
-                facts.masterHost = master.service.advertisedHost
                 facts.disks = (layout.whole, disks.report(host: process.address.host))
-                return StartReport(facts, took: $0, listening: context.listening).lines
-                    + [gateway?.report].compactMap(\.self)
+                return report(facts, master, gateway: gateway, took: $0, context)
             },
             loadNewVolumes: {
                 disks.reload()

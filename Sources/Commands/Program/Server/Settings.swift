@@ -25,7 +25,7 @@ struct ProcessSettings: Sendable {
     /// The number of event loop threads.
     var threads: Int
     var metrics: MetricsPort
-    /// Whether somebody reads the metrics, at this process's port or at its parent's.
+    /// Whether metrics are served, at this process's port or at its parent's.
     let isMeasured: Bool
     /// The path of the access log, if there is one.
     var accessLog: String?

@@ -67,7 +67,7 @@ struct StartReport {
         for (index, line) in facts.cluster.enumerated() { add(index == 0 ? "cluster" : "", line) }
         if let disks = facts.disks {
             for (index, line) in disks.lines.enumerated() { add(index == 0 ? "disks" : "", line) }
-            add("sync", "\(disks.settings.sync): \(disks.settings.sync.meaning)")
+            addSync(disks.settings)
         }
         if let volume = facts.volume { addData(volume.settings) }
         if let master = facts.master,
@@ -123,8 +123,12 @@ struct StartReport {
         }
     }
 
-    private mutating func addRecovery(_ settings: VolumeSettings, _ facts: StartFacts) {
+    private mutating func addSync(_ settings: VolumeSettings) {
         add("sync", "\(settings.sync): \(settings.sync.meaning)")
+    }
+
+    private mutating func addRecovery(_ settings: VolumeSettings, _ facts: StartFacts) {
+        addSync(settings)
         let volumes = facts.volumeCount == 1 ? "1 volume" : "\(facts.volumeCount) volumes"
         add("recovery", "\(volumes) in \(StartReport.seconds(.seconds(facts.recoverySeconds)))")
         for line in facts.recoveryLines { add("", line) }
