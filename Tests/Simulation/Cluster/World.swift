@@ -350,12 +350,7 @@ final class World: @unchecked Sendable {
         for leader in leaders { leader.end() }
         register = log ?? (chance(25) ? MasterState() : chance(50) ? earlierRegister : register)
         let recovered = register.catalog
-        for id in oracle.ids {
-            // A recovery drops pending deletions, because its log may be outdated.
-            let isDropped = wasEnabled && recovered[id]?.stage == .deleted
-            guard isDropped || recovered[id].map(folded) != oracle.volumes[id]?.row else {
-                continue
-            }
+        for id in oracle.ids where recovered[id].map(folded) != oracle.volumes[id]?.row {
             buckets?.losses.note(.adoption, for: id)
         }
         if wasEnabled { propose(.enableCatalog(authority: generator.next() | 1)) }
