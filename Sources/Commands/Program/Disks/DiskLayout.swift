@@ -74,20 +74,11 @@ struct DiskLayout: Sendable {
     }
 
     /// The ports of all disk servers, with names for messages.
-    var ports: [(String, Int)] {
+    var ports: [(flag: String, port: Int)] {
         paths.indices.flatMap { position in
-            let own = ports(at: position)
             let suffix = position == 0 ? "" : " (plus \(position) for \(paths[position]))"
-            return [
-                ("volume.port" + suffix, own.http), ("volume.port.grpc" + suffix, own.grpc),
-                ("volume.port.public" + suffix, own.readOnly == own.http ? 0 : own.readOnly),
-            ]
+            return whole.ports.shifted(by: position).named(prefix: "volume.", suffix: suffix)
         }
-    }
-
-    private func ports(at position: Int) -> (http: Int, grpc: Int, readOnly: Int) {
-        func shifted(_ port: Int) -> Int { port == 0 ? 0 : port + position }
-        return (shifted(whole.ports.http), shifted(whole.ports.grpc), shifted(whole.ports.readOnly))
     }
 
     /// Returns the settings of the master, with the defaults that suit the disks.
@@ -149,7 +140,7 @@ struct DiskLayout: Sendable {
         func share(_ limit: Int) -> Int { limit == 0 ? 0 : max(1, limit / paths.count) }
         var own = whole
         own.directories = [whole.directories[position]]
-        own.ports = ports(at: position)
+        own.ports = whole.ports.shifted(by: position)
         own.publicURL = publicURLs.isEmpty ? nil : publicURLs[position]
         if let floors = whole.minFreeSpace?.values, floors.count > 1 {
             own.minFreeSpace = floors[position]

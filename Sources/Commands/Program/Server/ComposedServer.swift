@@ -109,7 +109,7 @@ extension ComposedServer {
         let disks: SupervisedDisks
         var gateway: GatewayPart?
         do throws(CommandFailure) {
-            try DiskRecord.prepare(layout, responsive: layout.responsivePaths())
+            try DiskRecord.prepare(layout, responsive: configuration.readableDirectories)
             disks = try await SupervisedDisks(layout, masters: master.masters, context)
             started = disks
             if let settings = configuration.gateway {

@@ -12,6 +12,8 @@ struct ServerConfiguration: Sendable {
     var gateway: GatewaySettings?
     /// Set with `-eachDisk`.
     var disks: DiskLayout?
+    /// The data directories, without those whose disks hang.
+    let readableDirectories: [String]
 
     init(_ flags: ServerCommand) throws {
         process = try ProcessSettings(flags.process)
@@ -19,6 +21,7 @@ struct ServerConfiguration: Sendable {
         disks = flags.isEachDisk ? try DiskLayout(flags) : nil
         volume = try disks?.whole ?? VolumeSettings(flags.volume, flags.store, masters: .standard)
         let data = disks?.responsivePaths() ?? volume.directories.map(\.path)
+        readableDirectories = data
         master =
             try disks?.masterSettings(flags.master, process, data: data)
             ?? MasterSettings(
@@ -32,17 +35,12 @@ struct ServerConfiguration: Sendable {
         gateway = try flags.gatewayFlags.map { [master] in
             try GatewaySettings($0, directories: data + [master.directory])
         }
-        let furtherPorts = disks?.ports.dropFirst(3) ?? []
         try Checked.distinct(
-            [
-                ("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc),
-                ("volume.port", volume.ports.http), ("volume.port.grpc", volume.ports.grpc),
-                ("metricsPort", process.metrics.port), ("s3.port", flags.gatewayFlags?.port ?? 0),
-                (
-                    "volume.port.public",
-                    volume.ports.readOnly == volume.ports.http ? 0 : volume.ports.readOnly
-                ),
-            ] + furtherPorts)
+            [("master.port", master.ports.http), ("master.port.grpc", master.ports.grpc)]
+                + (disks?.ports ?? volume.ports.named(prefix: "volume.")) + [
+                    ("metricsPort", process.metrics.port),
+                    ("s3.port", flags.gatewayFlags?.port ?? 0),
+                ])
     }
 
     /// Returns the data directory that holds the master's state, or the first directory if none

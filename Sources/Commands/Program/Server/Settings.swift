@@ -185,8 +185,7 @@ struct VolumeSettings: Sendable {
     var indexDirectory: String?
     /// Whether no `-dir` was given.
     var directoriesAreDefault: Bool
-    /// The ports to listen on; a `readOnly` port of 0 is disabled.
-    var ports: (http: Int, grpc: Int, readOnly: Int)
+    var ports: VolumePorts
     /// The address given to clients, or `nil` for the advertised host and port.
     var publicURL: String?
     /// The server's id from `-id`, or `nil` for the default.
@@ -240,15 +239,11 @@ struct VolumeSettings: Sendable {
         directoriesAreDefault = store.dir == nil
         directories = try VolumeSettings.directories(flags, store)
         indexDirectory = flags.indexDirectory
-        ports = try (
-            Checked.port(flags.port, "\(prefix)port"),
-            Checked.grpcPort(flags.grpcPort, "\(prefix)port.grpc", beside: flags.port),
-            Checked.port(flags.publicPort, "\(prefix)port.public")
-        )
-        try Checked.distinct([
-            ("\(prefix)port", ports.http), ("\(prefix)port.grpc", ports.grpc),
-            ("\(prefix)port.public", ports.readOnly == ports.http ? 0 : ports.readOnly),
-        ])
+        ports = try VolumePorts(
+            http: Checked.port(flags.port, "\(prefix)port"),
+            grpc: Checked.grpcPort(flags.grpcPort, "\(prefix)port.grpc", beside: flags.port),
+            readOnly: Checked.port(flags.publicPort, "\(prefix)port.public"))
+        try Checked.distinct(ports.named(prefix: prefix))
         publicURL = try Checked.publicURL(flags.publicURL ?? "", "\(prefix)publicUrl")
         id = flags.id.flatMap { $0.isEmpty ? nil : $0 }
         fileSizeLimit = min(
