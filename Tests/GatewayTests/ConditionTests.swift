@@ -75,10 +75,12 @@ import Testing
         arguments: [
             ("If-None-Match: *", .preconditionFailed, nil), ("If-None-Match: cd", nil, nil),
             ("If-Match: ab", nil, .noSuchKey), ("If-Match: cd", .preconditionFailed, .noSuchKey),
-            ("If-Match: *", nil, .noSuchKey),
+            ("If-Match: *", nil, .noSuchKey), ("If-Match: ", nil, nil),
+            (#"If-Match: W/"ab""#, .preconditionFailed, .noSuchKey),
+            ("If-Modified-Since: \(then)", nil, nil),
         ] as [(String, S3ErrorCode?, S3ErrorCode?)])
     func aPut(header: String, overObject: S3ErrorCode?, overNothing: S3ErrorCode?) throws {
-        let conditions = Conditions(try .parsing("PUT /pics/a", [header]))
+        let conditions = Conditions(ofChange: try .parsing("PUT /pics/a", [header]))
         #expect(refusal { try conditions.require(record) } == overObject)
         #expect(refusal { try conditions.require(nil) } == overNothing)
     }

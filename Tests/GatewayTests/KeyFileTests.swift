@@ -186,7 +186,7 @@ import Testing
             ("Read:a,b", KeyFinding.Kind.ineffective), ("Read: pics", .ineffective),
             ("Read:Pics*", .ineffective),
             ("Read:arn:aws:s3:::pics/*", .ineffective), ("Read:ab", .ineffective),
-            ("Tagging", .ignored),
+            ("Tagging", nil),
             ("PutObjectRetention:pics", .ignored), ("Read:pics/a", .obeyed),
             ("Admin:pics/*", .obeyed),
             ("Read:p*", nil), ("Read:a.*", nil), ("Read:*/a/*", nil), ("Admin:pics", nil),

@@ -12,15 +12,19 @@ import Testing
         "acl": ["ReadAcp:pics", "WriteAcp:pics"],
         "policy": ["PutBucketPolicy", "DeleteBucketPolicy"],
         "remover": ["DeleteBucket:pics"], "pattern": ["Read:*/a/?"],
+        "tagger": ["Tagging:pics"], "creator": ["Create:pics"],
     ]
 
     /// Each request with the keys that allow it, besides `owner` and `admin`; a policy can allow those with `public`.
     private static let table = [
-        "GET /": "reader writer lister folder stranger acl policy remover pattern",
-        "PUT /pics": "", "DELETE /pics": "remover",
-        "HEAD /pics": "reader writer lister folder acl policy remover pattern public",
-        "GET /pics?location": "reader writer lister folder acl policy remover pattern public",
-        "OPTIONS /pics/b": "reader writer lister folder stranger nobody acl policy remover pattern",
+        "GET /": "reader writer lister folder stranger acl policy remover pattern tagger creator",
+        "PUT /pics": "writer folder creator", "DELETE /pics": "remover",
+        "HEAD /pics":
+            "reader writer lister folder acl policy remover pattern tagger creator public",
+        "GET /pics?location":
+            "reader writer lister folder acl policy remover pattern tagger creator public",
+        "OPTIONS /pics/b":
+            "reader writer lister folder stranger nobody acl policy remover pattern tagger creator",
         "GET /pics?policy": "", "PUT /pics?lifecycle": "", "DELETE /pics?cors": "",
         "PUT /pics?policy": "policy", "DELETE /pics?policy": "policy",
         "GET /pics?acl": "reader acl", "GET /pics/a/b?acl": "reader folder acl pattern",
@@ -30,14 +34,20 @@ import Testing
         "GET /pics?versions": "lister", "GET /pics?uploads": "lister",
         "POST /pics?delete": "writer folder",
         "GET /pics/b": "reader", "HEAD /pics/a/b": "reader folder pattern public",
-        "GET /pics/a/b?tagging": "reader folder pattern",
-        "PUT /pics/b": "writer", "PUT /pics/a/b": "writer folder",
-        "DELETE /pics/a/b": "writer folder", "POST /pics": "writer",
+        "GET /pics/a/b?tagging": "reader folder pattern tagger",
+        "PUT /pics/b?tagging": "writer tagger", "DELETE /pics/a/b?tagging": "writer folder tagger",
+        "GET /pics?tagging":
+            "reader writer lister folder acl policy remover pattern tagger creator",
+        "PUT /pics?tagging": "tagger", "DELETE /pics?tagging": "tagger",
+        "GET /pics/a/b?retention": "reader folder pattern",
+        "PUT /pics?versioning": "", "DELETE /pics?encryption": "",
+        "PUT /pics/b": "writer creator", "PUT /pics/a/b": "writer folder creator",
+        "DELETE /pics/a/b": "writer folder", "POST /pics": "writer creator",
         "PUT /pics/a/b?x-amz-copy-source=pics/b": "",
         "PUT /pics/a/b?uploadId=1&x-amz-copy-source=pics/b": "",
-        "POST /pics/b?uploads": "writer", "PUT /pics/b?uploadId=1": "writer",
-        "GET /pics/a/b?uploadId=1": "writer folder",
-        "POST /pics/b?uploadId=1": "writer", "DELETE /pics/b?uploadId=1": "writer",
+        "POST /pics/b?uploads": "writer creator", "PUT /pics/b?uploadId=1": "writer creator",
+        "GET /pics/a/b?uploadId=1": "writer folder creator",
+        "POST /pics/b?uploadId=1": "writer creator", "DELETE /pics/b?uploadId=1": "writer creator",
     ]
 
     private func allows(_ line: String, _ key: String, isPublic: Bool) throws -> Bool {

@@ -5,7 +5,7 @@ import Testing
 @testable import Buckets
 @testable import Gateway
 
-/// The CORS, lifecycle and policy documents, each of which is obeyed in full or refused.
+/// The CORS, lifecycle and policy documents, each of which is refused unless all that can have an effect is obeyed.
 @Suite struct SettingTests {
     /// Returns elements for words such as `Days=1`; `Name{` and `}` enclose children.
     private static func xml(_ words: String) -> [UInt8] {
@@ -70,6 +70,26 @@ import Testing
         #expect(allowsCredentials == (allowed == origin))
     }
 
+    @Test(arguments: [
+        ("*", true), ("null", true), ("https://a.test", true), ("http://localhost:*", true),
+        ("*.a.test", true), ("http*://a.test", true), ("capacitor://localhost", true),
+        ("http://[::1]:3000", true), ("http://a.test:443", true), ("https://a.test/", false),
+        ("https://a.test/*", false), ("a.test", false), ("localhost:*", false), ("", false),
+        ("https://A.test", false), ("https://a.test:443", false), ("https://é.test", false),
+        ("https://a.test, https://b.test", false), ("https://", false), ("*.a.test/", false),
+    ])
+    func anOriginMustBeAbleToMatch(origin: String, isValid: Bool) {
+        #expect(((try? OriginList([origin])) != nil) == isValid)
+    }
+
+    @Test func storedRulesMayHaveAnOriginThatIsNowRefused() throws {
+        let document = Self.xml(
+            "CORSConfiguration{ CORSRule{ AllowedOrigin=a.test AllowedMethod=GET } }")
+        let bucket = try #require(BucketName("pics"))
+        #expect(refusal { try CORSRules(document) } == nil)
+        #expect(refusal { try Setting.cors.checked(document, for: bucket) } == .invalidRequest)
+    }
+
     // MARK: Lifecycle
 
     private func lifecycle(_ words: String) throws -> LifecycleRules {
@@ -90,6 +110,13 @@ import Testing
             ),
             ("Status=Enabled Prefix=a Expiration{ Days=2147483647 }", ["objects a 4294967295"]),
             ("Status=Disabled Prefix=a Expiration{ Days=1 }", []),
+            ("Status=Enabled Expiration{ Days=1 }", ["objects  86400"]),
+            ("Status=Enabled Expiration{ ExpiredObjectDeleteMarker=true }", []),
+            (
+                "Status=Enabled Filter{ ObjectSizeLessThan=9 } NoncurrentVersionExpiration{ NoncurrentDays=1 }",
+                []
+            ),
+            ("Status=Disabled Expiration{ Date=2030-01-01T00:00:00Z } Transition{ Days=1 }", []),
         ] as [(String, [String])])
     func whatALifecycleRuleRemoves(words: String, expected: [String]) throws {
         let found = try lifecycle(words).expiries.map {
@@ -109,7 +136,7 @@ import Testing
             ),
             ("Prefix=a Expiration{ Date=2030-01-01T00:00:00Z }", .notImplemented),
             ("Prefix=a Expiration{ Days=1 } Transition{ Days=1 }", .notImplemented),
-            ("Expiration{ Days=1 }", .malformedXML),
+            ("Filter{ Tag{ Key=a } } NoncurrentVersionExpiration{ }", .notImplemented),
             ("Filter=a Expiration{ Days=1 }", .malformedXML),
             ("Prefix=a Filter{ } Expiration{ Days=1 }", .malformedXML),
             ("Prefix{ Prefix=a } Expiration{ Days=1 }", .malformedXML),
@@ -140,6 +167,13 @@ import Testing
             ([:], "Read a/b"), (["Principal": #"{"AWS": ["*"]}"#, "Sid": #""a""#], "Read a/b"),
             (["Resource": #""arn:aws:s3:::pics/*""#], "Read a/b, Read b"),
             (["Resource": #""arn:aws:s3:::pics/b""#], "Read b"),
+            (["Resource": #""arn:aws:s3:::pics/a/**""#, "Action": #""s3:Get*""#], "Read a/b"),
+            (["Resource": #""arn:aws:s3:::pics/*/b""#, "Principal": #"["*"]"#], "Read a/b"),
+            (["Resource": #""arn:aws:s3:::pics*""#, "Condition": "{}"], "Read a/b, Read b"),
+            (["Resource": #""*""#, "Action": #""s3:List*""#], "List a/b, List b"),
+            (["Action": #"["s3:GetObject", "s3:ListMultipartUploadParts"]"#], "Read a/b"),
+            (["Action": #""s3:ListBucketMultipartUploads""#], ""),
+            (["Action": #""s3:PutObjectAcl""#, "Effect": #""Deny""#], ""),
             (
                 ["Action": #""s3:ListBucket""#, "Resource": #""arn:aws:s3:::pics""#],
                 "List a/b, List b"
@@ -166,11 +200,12 @@ import Testing
         arguments: [
             ("Effect", #""Deny""#, .notImplemented),
             ("Principal", #"{"AWS": "arn:aws:iam::1:root"}"#, .notImplemented),
-            ("Action", #""s3:*""#, .notImplemented),
+            ("Action", #""s3:*""#, .notImplemented), ("Action", #""s3:*Object""#, .notImplemented),
+            ("Principal", #"{"AWS": "*", "Service": "a"}"#, .notImplemented),
             ("Action", #"["s3:GetObject", "s3:PutObject"]"#, .notImplemented),
             ("NotResource", #""arn:aws:s3:::pics/a/secret""#, .notImplemented),
             ("Condition", #"{"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}"#, .notImplemented),
-            ("Resource", #""arn:aws:s3:::pics/*.jpg""#, .notImplemented),
+            ("Resource", #""arn:aws:s3:::pics/?.jpg""#, .notImplemented),
             ("Resource", #""arn:aws:s3:::pics/${aws:username}/*""#, .notImplemented),
             ("Resource", #""arn:aws:s3:::pics2/*""#, .malformedPolicy),
             ("Resource", #""arn:aws:s3:::pics""#, .malformedPolicy),

@@ -82,7 +82,7 @@ import Testing
             ("=host;", "=", .authorizationHeaderMalformed),
             ("=host;", "=host;host;", .authorizationHeaderMalformed),
             ("Range", "x-amz-acl: public-read\r\nRange", .accessDenied),
-            ("AWS4-HMAC-SHA256", "AWS", .invalidRequest),
+            ("AWS4-HMAC-SHA256", "AWS3", .invalidRequest),
         ] as [(String, String, S3ErrorCode?)])
     func aChangedRequest(old: String, new: String, expected: S3ErrorCode?) {
         #expect(refusal { try verify(call(Self.get, old, new)) } == expected)
@@ -125,8 +125,33 @@ import Testing
             "Host: johnsmith.s3.amazonaws.com",
         ]
         let found = refusal {
-            let signer = try LegacyURL.signer(
-                of: call(lines, old, new), AWSExample.keys, now: 1_175_139_619)
+            let request = try call(lines, old, new)
+            let signer = try LegacySignature(request, now: 1_175_139_619)?.signer(
+                of: request, AWSExample.keys)
+            #expect(signer?.name == "admin")
+        }
+        #expect(found == expected)
+    }
+
+    @Test(
+        arguments: [
+            ("GET", "GET", 0, nil), ("GET", "GET", 901, .requestTimeTooSkewed),
+            ("GET", "DELETE", 0, .signatureDoesNotMatch), (":42", ":43", 0, .signatureDoesNotMatch),
+            (".jpg", ".jpg?tagging", 0, .signatureDoesNotMatch),
+            (".jpg", ".jpg?x-amz-acl=private", 0, .signatureDoesNotMatch),
+            ("Date:", "Day:", 0, .accessDenied), ("EXAMPLE:", "EXAMPLE", 0, .invalidArgument),
+        ] as [(String, String, Int64, S3ErrorCode?)])
+    func aHeaderWithSignatureVersion2(old: String, new: String, age: Int64, expected: S3ErrorCode?)
+    {
+        let lines = [
+            "GET /photos/puppy.jpg", "Host: johnsmith.s3.amazonaws.com",
+            "Date: Tue, 27 Mar 2007 19:36:42 +0000",
+            "Authorization: AWS \(AWSExample.key):bWq2s1WEIj+Ydj0vQ697zp+IXMU=",
+        ]
+        let found = refusal {
+            let request = try call(lines, old, new)
+            let signer = try LegacySignature(request, now: 1_175_024_202 + age)?.signer(
+                of: request, AWSExample.keys)
             #expect(signer?.name == "admin")
         }
         #expect(found == expected)

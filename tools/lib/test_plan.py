@@ -184,6 +184,7 @@ def full() -> list[Step]:
             "stored-formats": "Tests/System/storage/stored_formats.py",
             "s3": "Tests/System/s3/s3.py --only objects,bodies,keys,isolation,outage,secure,startup,restored,undeleted,repaired,stored",
             "s3-protocol": "Tests/System/s3/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
+            "s3-applications": "Tests/System/s3/s3_applications.py --only acls,settings,tags,version2,origins,details,slashes,unknown,creators,nginx,caddy",
             "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
             "s3-backup": "Tests/System/s3/s3_backup.py --only objects,lost,overwritten,halved,exported",
             "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,all_replicas,readiness,first_puts",

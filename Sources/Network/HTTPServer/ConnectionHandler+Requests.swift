@@ -142,6 +142,7 @@ extension ConnectionHandler {
         hasResponded = false
         isWriting = false
         mustLinger = false
+        patience = nil
         sendWatch.isRelayed = false
         pauses = 0
         reader = .waiting

@@ -194,7 +194,7 @@ extension ConnectionHandler {
     func lingerOrClose(for time: Duration) {
         guard !hasInputEnded else { return closeAfterWrites() }
         phase = .lingering
-        discardLeft = shared.limits.drainBytes
+        discardLeft = patience?.bytes ?? shared.limits.drainBytes
         deadline = shared.clock + time
         writeOutput()
         connection.closeOutput()

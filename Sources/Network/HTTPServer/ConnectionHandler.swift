@@ -87,6 +87,8 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
     /// Whether the response is waiting for the socket, in which case the stall timeout applies.
     var isWriting = false
     var mustLinger = false
+    /// How much input is discarded while lingering, and until when, if the request handler has said so.
+    var patience: (bytes: Int, end: Duration)?
     var pump: ResponsePump?
     /// Buffered response bytes, so that responses to pipelined requests share one write.
     var output = ByteBuffer()
@@ -218,6 +220,9 @@ final class ConnectionHandler: ConnectionEvents, @unchecked Sendable {
         case .serving: return feedBody()
         case .draining: return drainBody()
         case .lingering:
+            if let patience, pending.readableBytes > 0 {
+                deadline = min(patience.end, shared.clock + shared.limits.stallTimeout)
+            }
             discardLeft -= pending.readableBytes
             pending = ByteBuffer()
             if hasInputEnded || discardLeft < 0 { close() }

@@ -222,6 +222,13 @@ public final class Exchange: @unchecked Sendable {
         connection.readBody(id, limit: limit, .stream(sink))
     }
 
+    /// Lets the client of a refused request finish its body, beyond ``Limits/drainBytes``.
+    ///
+    /// Many clients and proxies read no response before that, and lose it if the connection is reset.
+    package func discardBody(upTo bytes: Int, for time: Duration) {
+        if isConnected { connection.patience = (bytes, connection.shared.clock + time) }
+    }
+
     /// Pauses reading until a matching `resumeReading()`; calls can be nested.
     public func pauseReading() { connection.pauseReading(id) }
 

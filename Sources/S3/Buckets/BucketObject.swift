@@ -1,4 +1,5 @@
 package import BucketMessages
+import Bytes
 import Model
 
 /// Throws unless a request may change the object that a name has, or its lack of one.
@@ -9,12 +10,17 @@ package typealias ObjectCondition = (NameRecord?) throws -> Void
 /// The object's record says which chunks hold its bytes. Chunks never change, so every change of an
 /// object takes effect in one step, when its record is swapped; see `docs/design/buckets.md`.
 package struct BucketObject: Sendable {
+    /// The refusal of a change that ``keepsExisting`` forbids.
+    package struct Occupied: Error {}
+
     /// The most times that a get starts again, because its version was replaced and vacuumed.
     private static let readAttempts = 3
 
     package let bucket: BucketHandle
     package let name: [UInt8]
     let key: NeedleKey
+    /// Whether an existing object must stay as it is; storing its own content again then succeeds.
+    package var keepsExisting = false
 
     package init(_ name: [UInt8], in bucket: BucketHandle) {
         self.bucket = bucket
@@ -81,12 +87,51 @@ package struct BucketObject: Sendable {
             record.headers += headers
             // 3. The swap of the record is the commit point. It checks the condition again, because
             // another put may have come since step 1. The old chunks are then deleted.
-            try await replace(seen, with: record, if: condition)
-            return record
+            let stored = try await install(record, over: seen, if: condition)
+            if stored.tag != record.tag { bucket.free(record.extents) }
+            return stored
         } catch {
             // 4. The new chunks go, unless step 3 may have taken effect after all.
             writer.abandon(after: error)
             throw error
+        }
+    }
+
+    /// Makes a new record the object's, and returns it, or the equal one that ``keepsExisting`` keeps.
+    func install(_ record: NameRecord, over seen: NameRecord?, if condition: ObjectCondition)
+        async throws -> NameRecord
+    {
+        let stored = try await replace(seen, if: condition) {
+            keepsExisting ? $0 ?? record : record
+        }
+        guard let stored, stored.tag != record.tag else { return record }
+        guard try await haveSameContent(stored, record) else { throw Occupied() }
+        return stored
+    }
+
+    private func haveSameContent(_ first: NameRecord, _ second: NameRecord) async throws -> Bool {
+        guard first.size == second.size else { return false }
+        if first.etag == second.etag { return true }
+        // The ETag of a multipart upload depends on the sizes of its parts, so only the bytes can tell.
+        guard first.etag.parts > 0 || second.etag.parts > 0 else { return false }
+        let one = try await ObjectReader(0..<first.size, of: first, in: bucket)
+        let other = try await ObjectReader(0..<second.size, of: second, in: bucket)
+        while let piece = try await one.next() {
+            let counterpart = try await other.read(piece.readableBytes)
+            guard piece.readableBytesView.elementsEqual(counterpart.readableBytesView) else {
+                return false
+            }
+        }
+        return true
+    }
+
+    /// Changes headers that are no part of the object's version, so that its date stays.
+    package func annotate(_ change: ([ObjectHeader]) -> [ObjectHeader]) async throws {
+        try await replace(bucket.records.read(key), if: { _ in }) { old in
+            guard var new = old else { throw Self.absence }
+            new.headers = change(new.headers)
+            if new != old { new.tag = bucket.environment.random() }
+            return new
         }
     }
 
@@ -146,7 +191,9 @@ package struct BucketObject: Sendable {
                     .failed, "another object's name has the same hash: choose another name")
             }
             try condition(old)
-            return try make(old)
+            let new = try make(old)
+            guard !keepsExisting || old == nil || new?.tag == old?.tag else { throw Occupied() }
+            return new
         }
         assert(new == nil || new?.name == name, "a request changes only its own name")
         // Exactly one request has replaced `old`, so no other one deletes or keeps its chunks.

@@ -131,7 +131,7 @@ package struct MultipartUpload: Sendable {
         // 5. The swap of the object's record is the commit point. If its outcome is unknown, the
         // chunks have to stay, and a sweep decides.
         do {
-            try await object.replace(seen, with: record, if: condition)
+            record = try await object.install(record, over: seen, if: condition)
         } catch {
             if !BucketError.mayHaveChangedName(error) { cleanUp(closed, keeping: []) }
             throw error

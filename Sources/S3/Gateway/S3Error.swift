@@ -1,17 +1,38 @@
 import HTTPServer
 import BucketMessages
+import Buckets
 
 /// An error response, with one of S3's codes.
 struct S3Error: Error, Equatable {
     let code: S3ErrorCode
     var status: Int
-    var message: String
+    /// The reason in the gateway's own words.
+    let message: String
+    /// The text of the response's `Message`, where programs expect another than ``message``.
+    var standardMessage: String?
+    /// The object's size, by which AWS's C library recognizes an empty object.
+    var objectSize: UInt64?
     var headers: [ObjectHeader] = []
 
     init(_ code: S3ErrorCode, _ message: String) {
         self.code = code
         status = code.status
         self.message = message
+        standardMessage = code.standardMessage(for: message)
+    }
+
+    /// Creates an error with a message of AWS's that programs compare.
+    init(_ code: S3ErrorCode, verbatim message: String) {
+        self.init(code, message)
+        standardMessage = nil
+    }
+
+    /// Writes the code and the message, and the gateway's own words as a hint where they differ.
+    func write(to xml: inout XMLWriter) {
+        xml.add("Code", code.name)
+        xml.add("Message", standardMessage ?? message)
+        if standardMessage != nil { xml.add("Hint", message) }
+        xml.add("ActualObjectSize", objectSize)
     }
 
     /// Whether the cluster is at fault, and not the request.
@@ -21,18 +42,19 @@ struct S3Error: Error, Equatable {
         S3Error(.notImplemented, "this gateway does not support \(feature)")
     }
 
-    static let expired = S3Error(.accessDenied, "Request has expired")
+    static let expired = S3Error(.accessDenied, verbatim: "Request has expired")
     static let clientHasLeft = S3Error(
         .requestTimeout, "the client has closed its connection before the response")
 
-    /// Says what the gateway saw, but no value that may be a secret.
-    static func wrongSignature(of call: S3Call) -> S3Error {
+    /// Gives the likely `cause`, and says what the gateway saw, but no value that may be a secret.
+    static func wrongSignature(of call: S3Call, _ cause: String? = nil) -> S3Error {
         func quoted(_ text: String) -> String {
             String(decoding: text.utf8.prefix(512), as: UTF8.self).debugDescription
         }
         return S3Error(
             .signatureDoesNotMatch,
-            "check the secret key, and that no proxy changes the request: the gateway saw "
+            (cause.map { "\($0); also " } ?? "")
+                + "check the secret key, and that no proxy changes the request: the gateway saw "
                 + "\(call.http.method) for the host "
                 + "\(quoted(call["host"] ?? "")) and the path \(quoted(call.http.path)), with the headers "
                 + quoted(call.sentHeaders.items.map(\.name).joined(separator: " ")))
@@ -43,6 +65,12 @@ struct S3Error: Error, Equatable {
 
     /// Translates any failure of a call into the response that S3's clients know how to handle.
     init(_ error: any Error) {
+        if error is BucketObject.Occupied {
+            self.init(
+                .accessDenied,
+                "the object exists with other content, and the action Create replaces nothing")
+            return
+        }
         guard let error = error as? BucketError else {
             self = error as? S3Error ?? S3Error(.internalError, "\(error)")
             return

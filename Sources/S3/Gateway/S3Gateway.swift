@@ -12,23 +12,22 @@ import Sockets
 package final class S3Gateway: RequestHandler {
     private let cluster: ClusterLink
     private let shared: CallContext.Shared
-    private let domains: [String]
+    private let options: GatewayOptions
     private let metrics = GatewayMetrics()
     private let readiness: Readiness
     private let keys: Mutex<KeyRing>
 
-    /// Creates a gateway; a request to a host below one of `domains` names its bucket there.
     package init(
-        _ cluster: ClusterLink, _ cache: BucketCache, keys: KeyRing, domains: [String],
+        _ cluster: ClusterLink, _ cache: BucketCache, keys: KeyRing, options: GatewayOptions,
         images: ImageProcessor?, transferBytes: UInt64, logger: Logger
     ) {
         self.cluster = cluster
         shared = CallContext.Shared(
             cache: cache, images: images, memory: TransferMemory(limit: transferBytes),
-            failures: FailureLog(logger))
+            logger: logger)
         readiness = Readiness(cache)
         self.keys = Mutex(keys)
-        self.domains = domains.map { $0.lowercased() }.sorted { $0.count > $1.count }
+        self.options = options
     }
 
     package func replaceKeys(with new: KeyRing) { keys.withLock { $0 = new } }
@@ -52,15 +51,15 @@ package final class S3Gateway: RequestHandler {
             let stream = body.here
             var context: CallContext?
             var operation: Operation?
-            var cors: [ObjectHeader] = []
             let response: S3Response
             do {
-                let begun = CallContext(
-                    try S3Call(request, domains: domains), stream, keyRing,
-                    cluster.on(exchange.loop), shared)
+                let call = try S3Call(
+                    request, domains: options.domains,
+                    dropsLeadingSlashes: options.dropsLeadingSlashes)
+                let begun = CallContext(call, stream, keyRing, cluster.on(exchange.loop), shared)
                 context = begun
                 if request.hasHeader("origin") || request.method == .options {
-                    cors = try await corsHeaders(begun)
+                    begun.crossOrigin = try await CrossOrigin(begun, allowed: options.origins)
                 }
                 let chosen = try Operation(begun.call)
                 operation = chosen
@@ -68,7 +67,12 @@ package final class S3Gateway: RequestHandler {
             } catch {
                 // An unknown call is refused before its signature is read, but the logs name its sender.
                 if operation == nil { try? context?.authenticate() }
-                response = failure(S3Error(error), request, context, id: exchange.fixRequestID())
+                let refusal = S3Error(error)
+                response = failure(refusal, request, context, id: exchange.fixRequestID())
+                let isSigned = context.map { !$0.isAnonymous } ?? request.hasHeader("authorization")
+                if isSigned, request.hasBody {
+                    await stream.discardRest(of: request, isUrgent: refusal.code == .slowDown)
+                }
             }
             metrics.count(operation, status: response.status, since: start)
             if let signer = context?.signer { exchange.noteUser(signer.name) }
@@ -78,13 +82,23 @@ package final class S3Gateway: RequestHandler {
             {
                 exchange.noteObject(S3Call.loggedPath(bucket, call.name))
             }
-            exchange.respond(HTTPStatus(response.status), body: response.body) {
-                for header in response.headers { $0.add(name: header.name, header.value) }
-                for header in cors { $0.add(name: header.name, header.value) }
-                // A cached response without CORS headers would fail a script's later request.
-                if cors.isEmpty { $0.add("Vary", "Origin") }
+            if context?.early?.finish(with: response) != true {
+                send(response, to: exchange, context)
             }
             stream.release()
+        }
+    }
+
+    private func send(_ response: S3Response, to exchange: Exchange, _ context: CallContext?) {
+        var cors: [ObjectHeader] = []
+        if let context, let page = context.crossOrigin, context.call.http.method != .options {
+            cors = page.headers(for: response, isAnonymous: context.isAnonymous)
+        }
+        exchange.respond(HTTPStatus(response.status), body: response.body) {
+            for header in response.headers { $0.add(name: header.name, header.value) }
+            for header in cors { $0.add(name: header.name, header.value) }
+            // A cached response without CORS headers would fail a script's later request.
+            if cors.isEmpty { $0.add("Vary", "Origin") }
         }
     }
 
@@ -93,32 +107,20 @@ package final class S3Gateway: RequestHandler {
         _ error: S3Error, _ request: HTTPRequest, _ context: CallContext?, id: String?
     ) -> S3Response {
         var error = error
+        // MinIO's own API lies below a name that can also be a bucket's, so only its failures tell.
+        if [.noSuchBucket, .notImplemented, .accessDenied].contains(error.code),
+            ["/minio/admin/v", "/minio/v2/metrics", "/minio/metrics/v"].contains(
+                where: request.path.hasPrefix)
+        {
+            error = .notImplemented(
+                "MinIO's admin API: use `weed key`, `weed bucket`, `weed status` and -metricsPort")
+        }
         shared.failures.note(error, of: request, by: context?.signer)
         // The text names the cluster's servers, which an anonymous caller must not learn.
         if error.isOutage, context?.signer == nil {
-            error.message = "the gateway's log has the reason"
+            error = S3Error(error.code, "the gateway's log has the reason")
         }
         return .failure(error, of: context?.call, id: id)
-    }
-
-    /// Returns the headers that a browser needs, also on an error, or throws for a refused preflight.
-    private func corsHeaders(_ context: CallContext) async throws -> [ObjectHeader] {
-        let call = context.call
-        let isPreflight = call.http.method == .options
-        guard
-            !isPreflight || (call["origin"] != nil && call["access-control-request-method"] != nil)
-        else {
-            throw S3Error(.badRequest, "a preflight needs Origin and Access-Control-Request-Method")
-        }
-        if let bucket = call.bucket,
-            let headers = try await context.settings(of: bucket).cors?.headers(for: call)
-        {
-            return headers + [CORSRules.vary]
-        }
-        guard isPreflight else { return [] }
-        throw S3Error(
-            .accessForbidden,
-            "no CORS rule of the bucket allows this origin, method and headers")
     }
 
     /// Authenticates and authorizes a call, refuses missing features, and then performs it.
@@ -126,15 +128,12 @@ package final class S3Gateway: RequestHandler {
         let request = context.call.http
         switch (operation, context.call.bucket) {
         // The signature in a preflight's URL is that of the request which follows.
-        case (.preflight, _): return S3Response()
+        case (.preflight, _): return S3Response(headers: try context.crossOrigin?.preflight() ?? [])
         case (.postObject, let bucket?): try await context.authenticateForm(for: bucket)
         default: try context.authenticate()
         }
-        // SeaweedFS's gateway has the same health checks.
-        if context.signer == nil, [.listObjects, .headBucket].contains(operation),
-            !request.hasQuery, ["/healthz", "/status", "/readyz"].contains(request.path)
-        {
-            guard request.path == "/readyz", await !readiness.isReady(context.cluster) else {
+        if context.signer == nil, let probe = try HealthProbe(operation, context.call) {
+            guard probe == .readiness, await !readiness.isReady(context.cluster) else {
                 return S3Response()
             }
             throw S3Error(
@@ -155,7 +154,13 @@ package final class S3Gateway: RequestHandler {
                 operation, call, everyone: await context.settings(of: read).everyone)
         }
         try Operation.checkFeatures(of: call)
-        return try await perform(operation, context)
+        let isUpload = [.putObject, .postObject, .beginUpload, .createBucket].contains(operation)
+        guard isUpload, try ACLCalls.asksForPublic(call), let bucket = call.bucket else {
+            return try await perform(operation, context)
+        }
+        let response = try await perform(operation, context)
+        await ACLCalls(context: context, bucket: context.bucket(bucket)).noteRequestForPublic()
+        return response
     }
 
     /// Passes an authorized call to its handler, which is created only when it is needed.
@@ -168,15 +173,16 @@ package final class S3Gateway: RequestHandler {
         var buckets: BucketCalls { BucketCalls(context: context, bucket: bucket) }
         var listings: ListingCalls { ListingCalls(call: context.call, bucket: bucket) }
         var objects: ObjectCalls {
-            ObjectCalls(context: context, object: BucketObject(context.call.name, in: bucket))
+            var object = BucketObject(context.call.name, in: bucket)
+            object.keepsExisting = context.identity.mayOnlyCreate(bucket.name, object.name)
+            return ObjectCalls(context: context, object: object)
         }
         var uploads: UploadCalls { UploadCalls(context: context, object: objects.object) }
         var settings: SettingCalls { SettingCalls(context: context, bucket: bucket) }
-        // Any call can carry a canned ACL, which must agree with the bucket's policy. Reading that may
-        // take a request, so this is no part of the check of features.
-        if let acl = context.call["x-amz-acl"], !acl.isEmpty {
-            try await settings.require(acl: acl)
+        var tags: TagCalls {
+            TagCalls(context: context, object: BucketObject(context.call.name, in: bucket))
         }
+        var acls: ACLCalls { ACLCalls(context: context, bucket: bucket) }
         return switch operation {
         case .listBuckets, .preflight: preconditionFailure("the call has been answered")
         case .createBucket: try await buckets.create()
@@ -186,8 +192,13 @@ package final class S3Gateway: RequestHandler {
         case .getSetting: try await settings.get()
         case .putSetting: try await settings.put()
         case .deleteSetting: try await settings.delete()
-        case .getACL: try await settings.getACL()
-        case .putACL: try await settings.putACL()
+        case .putDefault: try await settings.putDefault()
+        case .deleteDefault: try await settings.deleteDefault()
+        case .getACL: try await acls.get()
+        case .putACL: try await acls.put()
+        case .getTags: try await tags.get()
+        case .putTags: try await tags.put()
+        case .deleteTags: try await tags.delete()
         case .deleteObjects: try await buckets.deleteObjects()
         case .listObjects: try await listings.objects()
         case .listVersions: try await listings.versions()

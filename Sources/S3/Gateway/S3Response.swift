@@ -1,5 +1,6 @@
 import Model
 import BucketMessages
+import Bytes
 import HTTPServer
 
 /// The response to a call.
@@ -13,9 +14,12 @@ struct S3Response {
     static func document(
         _ root: StaticString, hasNamespace: Bool = true, _ body: (inout XMLWriter) -> Void
     ) -> S3Response {
+        xml(XMLWriter.document(root, hasNamespace: hasNamespace, body))
+    }
+
+    static func xml(_ document: ByteBuffer) -> S3Response {
         S3Response(
-            headers: [ObjectHeader("Content-Type", "application/xml")],
-            body: .bytes(XMLWriter.document(root, hasNamespace: hasNamespace, body)))
+            headers: [ObjectHeader("Content-Type", "application/xml")], body: .bytes(document))
     }
 
     static func stored(_ record: NameRecord) -> S3Response {
@@ -34,8 +38,7 @@ struct S3Response {
 
     static func failure(_ error: S3Error, of call: S3Call?, id: String?) -> S3Response {
         var response = document("Error", hasNamespace: false) {
-            $0.add("Code", error.code.name)
-            $0.add("Message", error.message)
+            error.write(to: &$0)
             $0.add("BucketName", call?.bucket)
             if let name = call?.name, !name.isEmpty { $0.add("Key", readable: name) }
             $0.add("RequestId", id)

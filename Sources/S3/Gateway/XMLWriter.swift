@@ -9,6 +9,7 @@ import Model
 struct XMLWriter {
     /// The one account that owns everything.
     static let owner = "weed"
+    static let declaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 
     private var buffer = ByteBuffer(capacity: 1024)
     /// Whether names are percent-encoded, by which a client can list those that XML cannot hold.
@@ -19,7 +20,7 @@ struct XMLWriter {
     ) -> ByteBuffer {
         var xml = XMLWriter()
         let namespace = hasNamespace ? " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"" : ""
-        xml.buffer.writeString("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<\(root)\(namespace)>")
+        xml.buffer.writeString("\(declaration)<\(root)\(namespace)>")
         body(&xml)
         xml.tag("</", root)
         return xml.buffer

@@ -40,7 +40,8 @@ enum GatewayTargets {
         precondition(
             (try? Signature(call, keys, now: now)) == nil, "a signature without the secret")
         precondition(
-            (try? LegacyURL.signer(of: call, keys, now: now)) == nil, "a URL without the secret")
+            (try? LegacySignature(call, now: now)?.signer(of: call, keys)) == nil,
+            "version 2 without the secret")
         if let operation = try? Operation(call), operation != .preflight {
             precondition(
                 (try? keys.anonymous(at: now).authorize(operation, call)) == nil,

@@ -125,9 +125,9 @@ def bodies(lab, random):
     s3.expect("XAmzContentSHA256Mismatch", "PUT", "pics/bad", large, headers={"x-amz-content-sha256": sha256(data)})
     s3.expect("BadDigest", "PUT", "pics/bad", data, headers={"content-md5": base64.b64encode(bytes(16)).decode()})
     s3.expect("MetadataTooLarge", "PUT", "pics/bad", headers={"x-amz-meta-a": "x" * 2048})
-    for header in {"x-amz-server-side-encryption": "AES256"}, {"x-amz-acl": "public-read"}, {"x-amz-tagging": "a=b"}:
+    for header in {"x-amz-server-side-encryption": "AES256"}, {"x-amz-object-lock-mode": "COMPLIANCE"}, {"x-amz-storage-class": "GLACIER"}:
         s3.expect("NotImplemented", "PUT", "pics/bad", data, headers=header)
-    for method, name in itertools.product(["PUT", "DELETE"], ["tagging", "acl", "future"]):
+    for method, name in itertools.product(["PUT", "DELETE"], ["retention", "legal-hold", "future"]):
         s3.expect("NotImplemented", method, "pics/good", query={name: ""})
     for document in b"<Delete>", b'<!DOCTYPE d [<!ENTITY e "good">]><Delete><Object><Key>&e;</Key></Object></Delete>', b"<Delete>" + b"<a>" * 99:
         s3.expect("MalformedXML", "POST", "pics", document, {"delete": ""})

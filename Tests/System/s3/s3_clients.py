@@ -2,12 +2,14 @@
 """Runs each S3 client that docs/s3.md calls tested, with the settings in its table, and the page's Python examples.
 
     aws, boto3, rclone, restic, mc   store a tree, which another client then compares; read it back; and delete it
+    protected                        restic works with the page's key that cannot destroy
     examples                         the URLs that the examples make upload an image, and get its thumbnail
 
 boto3 is installed under .build-s3-clients. Debian lacks MinIO's `mc`, which conda-forge has as `minio-client`.
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
 
+import json
 import os
 import re
 import shutil
@@ -24,7 +26,7 @@ from cells import check
 from harness import LOOPBACK
 from local_cluster import run_scenarios
 from noise_png import noise_png
-from s3_client import AWS_VARIABLES, GatewayCluster
+from s3_client import AWS_VARIABLES, S3, GatewayCluster
 from skips import skip
 
 MANUAL = (ROOT / "docs/s3.md").read_text()
@@ -106,6 +108,21 @@ def restic(lab, _):
     check(sum(len(lab.s3.get(f"backups/{key}")) for key in lab.s3.names("backups")) < len(lab.files[LARGE]), "the pruned data is still stored")
 
 
+def protected(lab, _):
+    actions = json.loads(re.search(r'\["Create:.*\]', MANUAL)[0])
+    lab.keys(job=actions), lab.s3.put("backups")
+    job = S3(lab.s3.port, "job")
+    lab.wait("the new key", lambda: job.names("backups") == [])
+
+    def run(*words):
+        lab.program_output("restic", lab.here(SETTINGS["restic"]), *words, RESTIC_PASSWORD="test", AWS_ACCESS_KEY_ID="job", AWS_SECRET_ACCESS_KEY="job-secret")
+    run("init"), run("backup", "source"), run("backup", "source")
+    for key in job.names("backups"):
+        job.expect("AccessDenied", "PUT", f"backups/{key}", b"encrypted by a thief"), job.expect("AccessDenied", "DELETE", f"backups/{key}")
+    run("check", "--read-data"), run("restore", "latest", "--target=back")
+    check(tree(lab.back / "source") == lab.files, "the restored tree differs")
+
+
 def mc(lab, _):
     # Midnight Commander has the same name.
     if not shutil.which("mc") or "MinIO" not in lab.program_output("mc", "--version"):
@@ -136,4 +153,4 @@ if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
     clients = [aws, boto3, rclone, restic, mc]
     check(set(SETTINGS) == {client.__name__ for client in clients}, f"the manual calls {list(SETTINGS)} tested")
-    run_scenarios("s3-clients", __doc__, [*clients, examples], Lab, prepare)
+    run_scenarios("s3-clients", __doc__, [*clients, protected, examples], Lab, prepare)

@@ -147,7 +147,9 @@ def takeover(lab, random):
     objects = store(old, "pics", {name: name.encode() for name in ["both", "deleted", "kept", "overwritten"]})
     parts = [random.randbytes(PART), b"last part"]
     query, completion = old.upload("pics/parts", *parts)
+    old.put("pics/kept", b"<Tagging><TagSet><Tag><Key>owner</Key><Value>shop</Value></Tag></TagSet></Tagging>", query={"tagging": ""})
     lab.await_sync(b)
+    check(new.expect(200, "GET", "pics/kept", query={"tagging": ""}).all("TagSet", "Tag", "Value") == ["shop"], "the standby lacks the tags")
 
     # First only the chunks arrive, with the deletes of those that an overwrite has replaced, and then only the names of another bucket.
     old.put("docs")

@@ -10,7 +10,7 @@
     expiry     lifecycle rules delete old objects, and no others
     images     the image parameters
     crowd      hundreds of slow downloads leave room for other transfers
-    browser    Chromium uses signed URLs and a form from another origin
+    browser    Chromium uses presigned URLs and a form from another origin, but reads no unsigned response without a rule
     client     the AWS command line syncs a tree there and back
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
@@ -128,7 +128,7 @@ def forms(lab, random):
     gives("SignatureDoesNotMatch", post(policy="e30="))
     gives("EntityTooLarge", post(data + b"x")), gives("EntityTooSmall", post(b"x"))
     gives("MalformedPOSTRequest", post(cut=-10)), gives("MalformedPOSTRequest", post(b"cut\r\n--boundary\r\nshort\r\n\r\n"))
-    gives("MaxPostPreDataLengthExceededError", post(long="x" * 30_000)), gives("NotImplemented", post(tagging="<Tagging/>"))
+    gives("MaxPostPreDataLengthExceededError", post(long="x" * 30_000)), gives("MalformedXML", post(tagging="a=b"))
     reply = s3.expect(200, "GET", "pics/in/a.png")
     check((reply.body, reply.headers["content-type"], s3.names("pics")) == (data, "image/png", ["in/a.png"]), "a refused form has had an effect")
     lab.wait("the refused files to be deleted", lambda: lab.stored_bytes() < len(data) + 10_000)
@@ -163,8 +163,8 @@ def public(lab, _):
     stranger.expect("AccessDenied", "GET", "pics/open/a"), stranger.expect("AccessDenied", "GET", "absent/a")
     s3.expect(204, "PUT", "pics", policy(), {"policy": ""})
     s3.put("pics/open/a", b"a", headers={"x-amz-acl": "public-read"})
-    for name, acl in ("closed", "public-read"), ("open/a", "private"):
-        s3.expect("NotImplemented", "PUT", f"pics/{name}", query={"acl": ""}, headers={"x-amz-acl": acl})
+    for name, acl, result in ("closed", "public-read", 200), ("open/a", "private", "NotImplemented"):
+        s3.expect(result, "PUT", f"pics/{name}", query={"acl": ""}, headers={"x-amz-acl": acl})
         check((b"AllUsers" in s3.get(f"pics/{name}", query={"acl": ""})) == (name != "closed"), f"the ACL of {name} is wrong")
     time.sleep(1)
     check(stranger.get("pics/open/a") == b"a" and s3.get("pics", query={"policy": ""}) == policy(), "the policy is not in effect")
@@ -190,9 +190,9 @@ def rule(selection="", days=1, status="Enabled", more=""):
 
 def refusals(lab, _):
     s3 = lab.begin()
-    for changes in {"Effect": "Deny"}, {"Action": "s3:*"}, {"Principal": {"AWS": "shop"}}, {"Condition": {"Bool": {"a": True}}}, {"Resource": "arn:aws:s3:::pics/*.png"}:
+    for changes in {"Effect": "Deny"}, {"Action": "s3:*"}, {"Principal": {"AWS": "shop"}}, {"Condition": {"Bool": {"a": True}}}, {"Resource": "arn:aws:s3:::pics/?.png"}:
         s3.expect("NotImplemented", "PUT", "pics", policy(**changes), {"policy": ""})
-    for document in b"{", policy().replace(b'"Action"', b'"Effect": "Deny", "Action"'), policy(Resource="arn:aws:s3:::pics*"), policy(Resource="arn:aws:s3:::pics"):
+    for document in b"{", policy().replace(b'"Action"', b'"Effect": "Deny", "Action"'), policy(Resource="arn:aws:s3:::pics2/*"), policy(Resource="arn:aws:s3:::pics"):
         s3.expect("MalformedPolicy", "PUT", "pics", document, {"policy": ""})
     for text, result in {rule("<Tag/>"): "NotImplemented", rule("<And><Prefix>a</Prefix><ObjectSizeLessThan>1</ObjectSizeLessThan></And>"): "NotImplemented",
                          rule(more="<Transition/>"): "NotImplemented", rule().replace("Days", "Date"): "NotImplemented", rule("logs/"): "MalformedXML",
@@ -203,7 +203,7 @@ def refusals(lab, _):
     s3.expect("InvalidArgument", "PUT", "pics/a", query={"x-amz-meta-a": "two\nlines"})
     for name, status in {"policy": 404, "lifecycle": 404, "encryption": 404, "object-lock": 404, "website": 404, "versioning": 200, "logging": 200, "notification": 200}.items():
         if name not in ("policy", "lifecycle"):
-            s3.expect("NotImplemented", "PUT", "pics", b"<a/>", {name: ""})
+            s3.expect("MalformedXML" if status == 200 else "NotImplemented", "PUT", "pics", b"<a/>", {name: ""})
         check(s3.send("GET", "pics", query={name: ""}).status == status, f"the bucket seems to have {name}")
 
 
@@ -288,15 +288,25 @@ def browser(lab, _):
         const post = await fetch("{other}/pics", {{method: "POST", body: form}});
         return [put.headers.get("ETag"), post.status, await (await fetch("{other}{signed_url(s3, "GET", "/pics/a")}")).text()];
     }})().catch(error => error.name)"""
+    unsigned = f'fetch("{other}/pics/page", {{cache: "no-store"}}).then(response => response.text(), error => error.name)'
     with contextlib.closing(Browser()) as page:
-        def run():
-            return page.call("Runtime.evaluate", expression=script, awaitPromise=True, returnByValue=True)["result"]["value"]
+        def run(text=script):
+            return page.call("Runtime.evaluate", expression=text, awaitPromise=True, returnByValue=True)["result"]["value"]
         page.open(f"http://{LOOPBACK}:{lab.gateway().port}/pics/page")
-        check(run() == "TypeError" and s3.names("pics") == ["page"], "a page may upload without a rule")
+        expected = [f'"{hashlib.md5(b"by URL").hexdigest()}"', 204, "by URL"]
+        check((found := run()) == expected, f"without rules, the page gets {found}")
+        check(run(unsigned) == "TypeError", "a page may read an unsigned response without a rule")
+        s3.put("pics", b"<CORSConfiguration><CORSRule><AllowedOrigin>https://other.test</AllowedOrigin><AllowedMethod>PUT</AllowedMethod></CORSRule></CORSConfiguration>",
+               query={"cors": ""})
+        # The browser keeps the answer to a preflight, so only the response shows the rule at once.
+        check(run() == "TypeError", "a page may use a bucket whose rules exclude it")
         methods = "".join(f"<AllowedMethod>{method}</AllowedMethod>" for method in ("GET", "PUT", "POST"))
         s3.put("pics", f"<CORSConfiguration><CORSRule><AllowedOrigin>http://{LOOPBACK}:*</AllowedOrigin>{methods}<AllowedHeader>*</AllowedHeader>"
                "<ExposeHeader>ETag</ExposeHeader></CORSRule></CORSConfiguration>".encode(), query={"cors": ""})
-        check((found := run()) == [f'"{hashlib.md5(b"by URL").hexdigest()}"', 204, "by URL"], f"the page gets {found}")
+        check((found := [run(), run(unsigned)]) == [expected, "<p>An application"], f"the page gets {found}")
+        s3.expect(204, "DELETE", "pics", query={"cors": ""})
+        listed = lab.gateway(f"-allowedOrigins=http://{LOOPBACK}:*").port
+        check(run(unsigned.replace(f":{s3.port}/", f":{listed}/")) == "<p>An application", "a listed origin may not read")
     check(s3.get("pics/in/\u00e9.txt") == b"by form", "the form's file has changed")
 
 

@@ -167,7 +167,7 @@ def logs(lab, _):
 
     for number in range(200):
         S3(s3.port, None).expect("NotImplemented", "PUT", "pics", query={f"call{number}": ""})
-    s3.expect("NotImplemented", "PUT", "pics", query={"versioning": ""})
+    s3.expect("NotImplemented", "PUT", "pics", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", {"versioning": ""})
     s3.expect("NotImplemented", "PUT", "pics/sealed", headers={"x-amz-server-side-encryption": "AES256"})
     text = lab.wait("the last refusal", lambda: "/pics/sealed" in (text := lab.nodes[-1].log(1000)) and text)
     check("versioning" in text and 22 <= text.count("was refused") <= 42, f"the log has {text}")

@@ -42,7 +42,7 @@ struct GatewayPart: Sendable {
                 workers: settings.imageWorkers, limitsLiveResults: false, logger: logger) : nil
         let watch = SettingsWatch(settings, logger)
         let gateway = S3Gateway(
-            link, cache, keys: try watch.loadKeys(keys), domains: CommaList.items(flags.domains),
+            link, cache, keys: try watch.loadKeys(keys), options: settings.options,
             images: images, transferBytes: settings.transferBytes, logger: logger)
         let meter = RequestMeter()
         server = try await Self.listen(gateway, flags, process, context, tls: tls, meter: meter)

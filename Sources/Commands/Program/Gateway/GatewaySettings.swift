@@ -4,6 +4,7 @@ import Buckets
 import CommandSupport
 import Flags
 import Gateway
+import Model
 import Platform
 import Sockets
 
@@ -14,7 +15,8 @@ struct GatewayFlags {
     /// The address of `-s3.ip.bind`; `weed s3` has only the process's own `-ip.bind`.
     let bind: String?
     let config, certificate, key: String?
-    let domains: String
+    let domains, origins: String
+    let dropsLeadingSlashes: Bool
     let imageWorkers: Int?
     let transferMemoryMB: Int
     let sweepInterval, sweepWait: Period
@@ -42,6 +44,15 @@ struct GatewayFlags {
         domains = flags.value(
             prefix + "domainName", default: "",
             "Comma-separated domains below which a host names a bucket.")
+        origins = flags.value(
+            prefix + "allowedOrigins", default: "",
+            """
+            Comma-separated origins of the web pages that may send unsigned requests to a bucket without \
+            CORS rules, or * for all.
+            """)
+        dropsLeadingSlashes = flags.isOn(
+            prefix + "dropLeadingSlashes",
+            "Drop the slashes at the start of each object key and prefix, as MinIO does.")
         certificate = path("cert.file", "The certificate with which the S3 port speaks only HTTPS.")
         key = path("key.file", "The private key of that certificate.")
         imageWorkers = ImageFlags.workers(
@@ -80,6 +91,7 @@ struct GatewaySettings: Sendable {
     private static let remarkLimit = 1000
 
     let flags: GatewayFlags
+    let options: GatewayOptions
     let buckets: BucketSettings
     let imageWorkers: Int
     let transferBytes: UInt64
@@ -87,6 +99,14 @@ struct GatewaySettings: Sendable {
     /// Checks the flags; `directories` are those in which SeaweedFS's `weed server` would keep its filer.
     init(_ flags: GatewayFlags, directories: [String] = []) throws {
         self.flags = flags
+        do {
+            options = GatewayOptions(
+                domains: CommaList.items(flags.domains),
+                origins: try OriginList(CommaList.items(flags.origins)),
+                dropsLeadingSlashes: flags.dropsLeadingSlashes)
+        } catch {
+            throw UsageError("-\(flags.prefix)allowedOrigins: \(error)")
+        }
         imageWorkers = try ImageSettings.workers(
             flags.imageWorkers, prefix: flags.prefix, least: Self.leastImageWorkers)
         guard Self.transferMegabytes.contains(flags.transferMemoryMB) else {

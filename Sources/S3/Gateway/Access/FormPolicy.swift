@@ -27,7 +27,7 @@ struct FormPolicy {
             )
         }
         guard now < expiry else {
-            throw S3Error(.accessDenied, "Invalid according to Policy: Policy expired.")
+            throw S3Error(.accessDenied, verbatim: "Invalid according to Policy: Policy expired.")
         }
         var covered = Self.exempt
         for condition in conditions {

@@ -7,13 +7,14 @@ struct Identity: Sendable {
         case read = "Read"
         case write = "Write"
         case list = "List"
+        /// Allows uploads that replace no object.
+        case create = "Create"
         // Each of these allows only the calls of its name, as in SeaweedFS.
         case readACL = "ReadAcp"
         case writeACL = "WriteAcp"
         case deleteBucket = "DeleteBucket"
         case putPolicy = "PutBucketPolicy"
         case deletePolicy = "DeleteBucketPolicy"
-        /// No call needs this right, which only makes the bucket known to its holder.
         case tagging = "Tagging"
 
         /// SeaweedFS's actions for object lock, which the gateway refuses to everyone.
@@ -27,7 +28,7 @@ struct Identity: Sendable {
     /// One action of a key file, such as `Read`, `Read:photos` or `Read:photos/2026/*`.
     struct Grant: Sendable, CustomStringConvertible {
         static let advice =
-            "write Admin, Read, Write or List, optionally followed by :bucket or :bucket/prefix*"
+            "write Admin, Read, Write, Create or List, optionally followed by :bucket or :bucket/prefix*"
 
         let right: Right
         var scope = Scope.prefix([])
@@ -69,7 +70,12 @@ struct Identity: Sendable {
         guard may(right, bucket, name) else { throw refusal(right, bucket) }
     }
 
-    private func refusal(_ right: Right, _ bucket: BucketName) -> S3Error {
+    /// Returns whether a key that has been allowed to upload an object must not replace one.
+    func mayOnlyCreate(_ bucket: BucketName, _ name: [UInt8]) -> Bool {
+        grants.contains { $0.right == .create } && !may(.write, bucket, name)
+    }
+
+    func refusal(_ right: Right, _ bucket: BucketName) -> S3Error {
         S3Error(
             .accessDenied,
             "\(name) lacks the action \(right.rawValue):\(bucket) in the gateway's key file")
@@ -89,27 +95,43 @@ struct Identity: Sendable {
         }
         switch operation {
         case .preflight: break
-        case .listObjects where everyone.may(.list, bucket, request.bytes("prefix")): break
+        case .listObjects where everyone.may(.list, bucket, request.key("prefix")): break
         case .getObject where everyone.may(.read, bucket, request.name): break
         case .getACL where may(.readACL, bucket, request.name): break
         case .putACL where may(.writeACL, bucket, request.name): break
         case .deleteBucket where may(.deleteBucket, bucket): break
         case .putSetting where Setting(request) == .policy && may(.putPolicy, bucket): break
         case .deleteSetting where Setting(request) == .policy && may(.deletePolicy, bucket): break
+        case .getTags, .putTags, .deleteTags:
+            guard may(.tagging, bucket, request.name) else {
+                return try require(operation == .getTags ? .read : .write, bucket, request.name)
+            }
+        case .getSetting where Setting(request) == .tagging:
+            guard may(.read, bucket) || (name != Self.nobody.name && knows(bucket)) else {
+                throw refusal(.read, bucket)
+            }
+        case .putSetting where Setting(request) == .tagging,
+            .deleteSetting where Setting(request) == .tagging:
+            try require(.tagging, bucket)
+        // For such a key, the call only confirms that the bucket exists.
+        case .createBucket where knows(bucket, by: .write) || knows(bucket, by: .create): break
         case .listBuckets, .headBucket, .getDefault:
             guard knows(bucket) || everyone.knows(bucket) else { throw refusal(.read, bucket) }
         case .deleteObjects:
             guard knows(bucket, by: .write) else { throw refusal(.write, bucket) }
-        case .createBucket, .deleteBucket, .getSetting, .putSetting, .deleteSetting:
+        case .createBucket, .deleteBucket, .getSetting, .putSetting, .deleteSetting, .putDefault,
+            .deleteDefault:
             try require(.admin, bucket)
         case .putACL where request.name.isEmpty: try require(.admin, bucket)
         case .listObjects, .listVersions, .listUploads:
-            try require(.list, bucket, request.bytes("prefix"))
+            try require(.list, bucket, request.key("prefix"))
         case .getObject, .getObjectDefault, .getACL: try require(.read, bucket, request.name)
-        case .putObject, .postObject, .putACL, .deleteObject, .beginUpload, .putPart, .listParts,
-            .completeUpload,
+        case .putACL, .deleteObject: try require(.write, bucket, request.name)
+        case .putObject, .postObject, .beginUpload, .putPart, .listParts, .completeUpload,
             .abortUpload:
-            try require(.write, bucket, request.name)
+            if !may(.write, bucket, request.name), !may(.create, bucket, request.name) {
+                throw refusal(.write, bucket)
+            }
             if let source = try request.copySource(),
                 !everyone.may(.read, source.bucket, source.name)
             {

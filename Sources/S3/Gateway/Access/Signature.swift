@@ -30,11 +30,43 @@ struct Signature {
             request: try Self.canonical(call, claim, path: PercentEncoding.path(call.path)),
             at: time)
         if areEqual(Array(previous.utf8), claim.signature) { return }
+        let missing = String(decoding: claim.signedHeaders, as: UTF8.self)
+            .split(separator: ";", maxSplits: Fields.limit).map(String.init)
+            .filter { call.sentHeaders[$0] == nil }
+        // A name that was repeated would let a small request make a large text to sign.
+        guard Set(missing).count == missing.count else {
+            throw claim.malformed("a header is signed twice")
+        }
+        var restored = Fields()
+        for name in missing {
+            if let value = Self.onlyValue(of: name, in: call) { restored.add(name, value) }
+        }
         // Some clients sign the path as they send it, and not in its canonical form.
-        previous = key.sign(
-            request: try Self.canonical(call, claim, path: call.http.path), at: time)
-        guard areEqual(Array(previous.utf8), claim.signature) else {
-            throw S3Error.wrongSignature(of: call)
+        var variants = [(path: call.http.path, restored: Fields())]
+        if !restored.items.isEmpty {
+            variants += [(PercentEncoding.path(call.path), restored), (call.http.path, restored)]
+        }
+        for (path, restored) in variants {
+            previous = key.sign(
+                request: try Self.canonical(call, claim, path: path, restored: restored), at: time)
+            if areEqual(Array(previous.utf8), claim.signature) { return }
+        }
+        let absent = missing.first { restored[$0] == nil } ?? missing.first
+        throw S3Error.wrongSignature(
+            of: call,
+            absent.map {
+                "the signed header \(String($0.prefix(200)).debugDescription) did not arrive"
+            })
+    }
+
+    /// Returns the one value that a signed header can have had before a proxy dropped it.
+    private static func onlyValue(of name: String, in call: S3Call) -> String? {
+        switch name {
+        case "content-length": call.http.hasBody ? nil : "0"
+        case "expect": "100-continue"
+        case "transfer-encoding": "chunked"
+        // A presigned URL can have the header in its query, from where the call has taken it.
+        default: call[name]
         }
     }
 
@@ -42,7 +74,9 @@ struct Signature {
     ///
     /// Its lines are the method, the path, the query, each signed header, an empty one, the headers'
     /// names, and the body's digest.
-    private static func canonical(_ call: S3Call, _ claim: SignatureClaim, path: String) throws
+    private static func canonical(
+        _ call: S3Call, _ claim: SignatureClaim, path: String, restored: Fields = Fields()
+    ) throws
         -> [UInt8]
     {
         guard let payload = call["x-amz-content-sha256"] ?? claim.defaultPayload else {
@@ -67,17 +101,20 @@ struct Signature {
         for name in claim.signedHeaders.split(separator: UInt8(ascii: ";"), maxSplits: Fields.limit)
         {
             line(name, end: ":")
-            if let index = sent.index(of: String(decoding: name, as: UTF8.self)) {
+            let start = text.count
+            let header = String(decoding: name, as: UTF8.self)
+            if let index = sent.index(of: header) {
                 guard !exchange(&isSigned[index], with: true) else {
                     throw claim.malformed("a header is signed twice")
                 }
-                let start = text.count
                 text += sent.items[index].value.utf8
-                // Each run of blanks in a value counts as one space.
-                if text[start...].contains(where: \.isBlank) {
-                    text[start...] = ArraySlice(
-                        text[start...].split(whereSeparator: \.isBlank).joined(separator: [0x20]))
-                }
+            } else if let value = restored[header] {
+                text += value.utf8
+            }
+            // Each run of blanks in a value counts as one space.
+            if text[start...].contains(where: \.isBlank) {
+                text[start...] = ArraySlice(
+                    text[start...].split(whereSeparator: \.isBlank).joined(separator: [0x20]))
             }
             text.append(UInt8(ascii: "\n"))
         }

@@ -38,7 +38,10 @@ struct SignatureClaim {
     /// Reads `Authorization: AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`.
     init?(headerOf call: S3Call) throws {
         guard let header = call["authorization"], !header.isEmpty else { return nil }
-        guard header.hasPrefix(SigningKey.algorithm) else { throw Self.unsupported }
+        guard header.hasPrefix(SigningKey.algorithm) else {
+            if header.hasPrefix(LegacySignature.scheme) { return nil }
+            throw Self.unsupported
+        }
         let bytes = Array(header.utf8)
         // The fields end at commas or blanks. Every request comes here, so no `String` is made for them.
         var start = 0
@@ -90,12 +93,7 @@ struct SignatureClaim {
         guard let second = Self.second(time) else {
             throw S3Error(.accessDenied, "the request needs an x-amz-date such as 20260102T150405Z")
         }
-        guard let text = lifetime else {
-            guard abs(now - second) > Self.skewLimit else { return }
-            throw S3Error(
-                .requestTimeTooSkewed,
-                "the client's clock is \(second - now) s off the gateway's")
-        }
+        guard let text = lifetime else { return try Self.checkClock(second, now: now) }
         guard let lifetime = Int64(text), (0...Self.lifetimeLimit).contains(lifetime) else {
             throw malformed("X-Amz-Expires must be at most \(Self.lifetimeLimit) seconds")
         }
@@ -103,6 +101,13 @@ struct SignatureClaim {
             throw now < second
                 ? S3Error(.accessDenied, "the URL is not valid yet") : S3Error.expired
         }
+    }
+
+    /// Throws unless the Unix second of a request's header is near the gateway's time.
+    static func checkClock(_ second: Int64, now: Int64) throws {
+        guard abs(now - second) > skewLimit else { return }
+        throw S3Error(
+            .requestTimeTooSkewed, "the client's clock is \(second - now) s off the gateway's")
     }
 
     /// Returns the owner and the signing key of the credential.

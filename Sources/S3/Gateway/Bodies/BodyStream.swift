@@ -25,6 +25,9 @@ extension RawBody {
 final class BodyStream: BodySink, RawBody {
     /// The unread bytes at which the connection pauses.
     private static let bufferLimit = 256 << 10
+    /// How much of a refused body is discarded, which is a little more than the largest upload.
+    private static let discardLimit = 6 << 30
+    private static let discardTime = Duration.seconds(600)
 
     let exchange: Exchange
     private var pieces: ArraySlice<ByteBuffer> = []
@@ -72,6 +75,19 @@ final class BodyStream: BodySink, RawBody {
         pieces = pieces.count == 1 ? [] : pieces.dropFirst()
         buffered -= piece.readableBytes
         return piece
+    }
+
+    /// Lets the sender of a refused body finish, because many read no response before that.
+    func discardRest(of request: HTTPRequest, isUrgent: Bool) async {
+        let end = ContinuousClock.now + Self.discardTime
+        var left = Self.discardLimit
+        // A proxy such as Caddy cuts its own client off once it has the response, so that has to wait.
+        if !isUrgent, request.hasHeader("x-forwarded-for"), request.contentLength ?? 0 <= left {
+            while left > 0, .now < end, let piece = try? await next() {
+                left -= piece.readableBytes
+            }
+        }
+        exchange.discardBody(upTo: max(0, left), for: end - .now)
     }
 
     // MARK: Calls from the connection

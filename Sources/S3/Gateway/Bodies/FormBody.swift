@@ -10,6 +10,8 @@ final class FormBody: RawBody {
     private var parser: MultipartParser
     private var hasEnded = false
     private(set) var fields = Fields()
+    /// The content type of the file's own part; empty for none.
+    private(set) var fileType = ""
     /// Pays for the fields while more of them are awaited, since anybody can send them and then stall.
     private var waitingShare: TransferMemory.Share?
     /// The bytes that have arrived since ``waitingShare`` has last paid.
@@ -39,6 +41,7 @@ final class FormBody: RawBody {
                     throw Self.malformed(.transferEncoding)
                 }
                 try adopt(found, filename: part.filename)
+                fileType = part.contentType
                 return
             case .part(let part):
                 found.append((part.fieldName.lowercased(), []))

@@ -1,5 +1,6 @@
 import BucketMessages
 import Buckets
+import Bytes
 import HTTPServer
 import Model
 import S3Client
@@ -68,14 +69,33 @@ struct BucketCalls {
     }
 
     func create() async throws -> S3Response {
+        var tags: TagSet?
         if context.call.http.hasBody {
+            let document = try await context.document("CreateBucketConfiguration")
             // The gateway answers for any region.
-            for setting in try await context.document("CreateBucketConfiguration").children
-            where setting.name != "LocationConstraint" {
+            for setting in document.children
+            where !["LocationConstraint", "Tags"].contains(setting.name) {
                 throw S3Error.notImplemented("the setting \(setting.name)")
             }
+            tags = try document.all("Tags").first.map {
+                try TagSet($0.children, limit: TagSet.bucketLimit)
+            }
         }
-        try await BucketLife(bucket).create()
+        let life = BucketLife(bucket)
+        if !context.identity.may(.admin, bucket.name) {
+            // Clients such as rclone create the bucket before each upload, which changes nothing.
+            do {
+                _ = try await life.creationTime()
+            } catch let error as BucketError where error.kind == .noBucket {
+                throw context.identity.refusal(.admin, bucket.name)
+            }
+        } else {
+            try await life.create()
+            if let tags, !tags.isEmpty {
+                try await SettingCalls(context: context, bucket: bucket).store(
+                    String(buffer: tags.document), as: Setting.tagging.rawValue)
+            }
+        }
         return S3Response(headers: [ObjectHeader("Location", "/\(bucket.name)")])
     }
 
@@ -116,9 +136,12 @@ struct BucketCalls {
                 .malformedXML,
                 "the document must have 1 to \(Self.deleteLimit) objects, each with a Key")
         }
-        let results = await Self.concurrently(objects) {
-            [bucket, identity = context.identity] object in
-            let name = object.all("Key")[0].bytes
+        let names = objects.map { object in
+            Result { try context.call.objectKey(object.all("Key")[0].bytes) }
+        }
+        let results = await Self.concurrently(Array(zip(objects, names))) {
+            [bucket, identity = context.identity] object, key in
+            let name = try key.get()
             try S3Call.check(name: name)
             try S3Call.check(version: object["VersionId"].flatMap { $0.isEmpty ? nil : $0 })
             try identity.require(.write, bucket.name, name)
@@ -139,8 +162,7 @@ struct BucketCalls {
                 xml.group(error == nil ? "Deleted" : "Error") {
                     $0.add("Key", object["Key"])
                     $0.add("VersionId", object["VersionId"])
-                    $0.add("Code", error?.code.name)
-                    $0.add("Message", error?.message)
+                    error?.write(to: &$0)
                 }
             }
         }

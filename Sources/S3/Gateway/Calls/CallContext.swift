@@ -4,6 +4,7 @@ import Buckets
 import Bytes
 import Digests
 import HTTPServer
+import Log
 import Model
 import S3Client
 
@@ -16,13 +17,12 @@ final class CallContext {
         let settings = SettingsCache()
         let memory: TransferMemory
         let failures: FailureLog
+        let ignoredACLs: IgnoredACLs
 
-        init(
-            cache: BucketCache, images: ImageProcessor?, memory: TransferMemory,
-            failures: FailureLog
-        ) {
+        init(cache: BucketCache, images: ImageProcessor?, memory: TransferMemory, logger: Logger) {
             self.memory = memory
-            self.failures = failures
+            failures = FailureLog(logger)
+            ignoredACLs = IgnoredACLs(logger)
             self.cache = cache
             self.images = images
         }
@@ -40,6 +40,12 @@ final class CallContext {
     private let stream: BodyStream
     /// Who has signed the request, in whichever way.
     private(set) var signer: Identity?
+    /// Whether the request claims no signature, not even a wrong one.
+    private(set) var isAnonymous = false
+    /// Decides the CORS headers of a request from a web page.
+    var crossOrigin: CrossOrigin?
+    /// The response that begins if a copy or completion takes long.
+    private(set) var early: EarlyResponse?
     /// The verified signature, to which those of a body's chunks are chained.
     private var signature: Signature?
     /// A form that has been read up to its file, and the sizes that its policy allows.
@@ -68,15 +74,21 @@ final class CallContext {
     func authenticate() throws {
         let now = now
         signature = try Signature(call, keys, now: now)
-        // Signature Version 2 is accepted only in URLs, so it counts as presigned.
-        try accept(
-            signature?.identity ?? LegacyURL.signer(of: call, keys, now: now),
-            isPresigned: signature?.isPresigned ?? true, now: now)
+        if let signature {
+            try accept(signature.identity, isPresigned: signature.isPresigned, now: now)
+        } else if let legacy = try LegacySignature(call, now: now) {
+            try accept(legacy.signer(of: call, keys), isPresigned: legacy.isPresigned, now: now)
+        } else {
+            // With an empty header, a page would pass the preflight of a signed request.
+            guard call["authorization"] == nil || call["origin"] == nil else {
+                throw S3Error(.accessDenied, "the Authorization header is empty")
+            }
+            isAnonymous = true
+        }
     }
 
     /// Takes the owner of a verified signature for the caller, unless its key has expired.
-    private func accept(_ owner: Identity?, isPresigned: Bool, now: Int64) throws {
-        guard let owner else { return }
+    private func accept(_ owner: Identity, isPresigned: Bool, now: Int64) throws {
         guard now < owner.expiresAt else {
             throw S3Error(
                 .invalidAccessKeyId, "the access key has expired, as the gateway's key file says")
@@ -90,9 +102,10 @@ final class CallContext {
         let body = try await FormBody(
             stream, type: call["content-type"] ?? "",
             waitingIn: TransferMemory.Share(of: shared.memory, for: memory.claimant))
-        try call.adopt(body.fields)
+        try call.adopt(body.fields, fileType: body.fileType)
         let policy = try FormPolicy(body.fields, for: bucket, keys, now: now)
-        try accept(policy?.identity, isPresigned: true, now: now)
+        isAnonymous = policy == nil
+        if let policy { try accept(policy.identity, isPresigned: true, now: now) }
         form = (body, policy?.lengths ?? 0...Self.contentLimit)
     }
 
@@ -100,6 +113,40 @@ final class CallContext {
 
     func settings(of name: BucketName) async throws -> SettingsCache.Entry {
         try await shared.settings.entry(of: bucket(name), now: cluster.now)
+    }
+
+    /// Throws unless the call's bucket or object exists.
+    func requireSubject(in bucket: BucketHandle) async throws {
+        if call.name.isEmpty {
+            _ = try await BucketLife(bucket).creationTime()
+        } else {
+            _ = try await BucketObject(call.name, in: bucket).head()
+        }
+    }
+
+    /// Adds the date at which a lifecycle rule removes the object, if one does.
+    func announceExpiry(
+        of record: NameRecord, in bucket: BucketHandle, to response: inout S3Response
+    )
+        async
+    {
+        // The header decides nothing, so its rules may be older, and their failure fails no request.
+        let entry = try? await shared.settings.entry(
+            of: bucket, now: cluster.now, lifetime: .seconds(60))
+        guard let rule = entry?.lifetimes.first(where: { record.name.starts(with: $0.prefix) })
+        else { return }
+        response.headers.append(rule.header(since: record.modified))
+    }
+
+    /// Keeps the connection alive from now on, until the response's document is ready.
+    func keepAlive() {
+        let cors = crossOrigin?.headers(for: S3Response(), isAnonymous: isAnonymous)
+        early = EarlyResponse(exchange, headers: cors ?? [])
+    }
+
+    /// Throws once nobody waits for the response, so that a change does not appear long afterwards.
+    func requireClient() throws {
+        guard exchange.isConnected else { throw S3Error.clientHasLeft }
     }
 
     /// The URL of the object, as the client reaches it.
@@ -122,9 +169,9 @@ final class CallContext {
             ?? CheckedBody(stream, of: call, signature, limit: Self.contentLimit, in: memory)
     }
 
-    /// Reads a body that is an XML document with this root.
-    func document(_ root: String) async throws -> XMLTree {
-        try XMLTree(await body(limit: Self.documentLimit), root: root)
+    /// Reads a body that is an XML document with one of these roots.
+    func document(_ roots: String...) async throws -> XMLTree {
+        try XMLTree(await body(limit: Self.documentLimit), roots: roots)
     }
 
     /// Reads and verifies a whole body that is a document.
@@ -141,6 +188,7 @@ final class CallContext {
     /// Opens the source of a copy, or returns `nil` if the call is none.
     func copySource(allowsRange: Bool = false) async throws -> CopySource? {
         guard let source = try call.copySource() else { return nil }
+        keepAlive()
         let reader = try await BucketObject(source.name, in: bucket(source.bucket)).get { record in
             try sourceConditions.require(record)
             var range = 0..<record.size

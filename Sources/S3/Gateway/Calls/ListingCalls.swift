@@ -29,13 +29,19 @@ struct ListingCalls {
                 xml.encodesNames = encodesNames
                 xml.reserve(256 * names.count)
                 head(&xml)
-                // AWS's clients do not decode the prefix in a listing of version 1. It is encoded all
-                // the same if it has a control character, most of which would make the XML unreadable.
-                // A line feed is valid XML, and Ceph's tests expect it as it is.
+                // In a listing of version 1, boto3 does not decode the prefix, whereas the SDK for Java
+                // does, and asks for its next page with the result. So only the two characters that
+                // decoding would change are encoded. A control character would make the XML
+                // unreadable, except for a line feed, which Ceph's tests expect as it is.
                 let hasControl = query.prefix.contains { $0 < 0x20 && $0 != 0x0a }
-                xml.encodesNames = encodesNames && (encodesPrefix || hasControl)
-                xml.add("Prefix", name: query.prefix)
-                xml.encodesNames = encodesNames
+                if encodesNames, !encodesPrefix, !hasControl {
+                    let prefix = String(decoding: query.prefix, as: UTF8.self).unicodeScalars.map {
+                        $0 == "%" ? "%25" : $0 == "+" ? "%2B" : String($0)
+                    }
+                    xml.add("Prefix", prefix.joined())
+                } else {
+                    xml.add("Prefix", name: query.prefix)
+                }
                 if !query.delimiter.isEmpty { xml.add("Delimiter", name: query.delimiter) }
                 xml.add(query.listsUploads ? "MaxUploads" : "MaxKeys", query.limit)
                 if encodesNames { xml.add("EncodingType", "url") }
@@ -62,8 +68,8 @@ struct ListingCalls {
         }
         var query = ListQuery()
         query.listsUploads = ofUploads
-        query.prefix = call.bytes("prefix")
-        query.delimiter = call.bytes("delimiter")
+        query.prefix = call.key("prefix")
+        query.delimiter = Array((call.query["delimiter"] ?? "").utf8)
         query.after = marker
         query.afterUpload = call.query["upload-id-marker"].flatMap { UploadID($0) }
         query.limit = min(
@@ -89,7 +95,7 @@ struct ListingCalls {
     /// Serves ListObjects, or ListObjectsV2.
     func objects() async throws -> S3Response {
         if call.query["list-type"] == "2" { return try await objectsByToken() }
-        let page = try await page(after: call.bytes("marker"))
+        let page = try await page(after: call.key("marker"))
         return page.response("ListBucketResult", entry: "Contents", encodesPrefix: false) { xml in
             xml.add("Name", bucket.name)
             xml.add("Marker", name: page.query.after)
@@ -106,7 +112,7 @@ struct ListingCalls {
         guard let marker = Base64.decodeURL((token ?? "")[...]) else {
             throw S3Error(.invalidArgument, "the continuation token is not one of this gateway")
         }
-        let start = call.bytes("start-after")
+        let start = call.key("start-after")
         let page = try await page(after: marker.isEmpty ? start : marker)
         let showsOwner = call.query["fetch-owner"] == "true"
         return page.response("ListBucketResult", entry: "Contents") { xml in
@@ -123,7 +129,7 @@ struct ListingCalls {
 
     /// Serves ListObjectVersions, in which each object has the one version `null`.
     func versions() async throws -> S3Response {
-        let page = try await page(after: call.bytes("key-marker"))
+        let page = try await page(after: call.key("key-marker"))
         return page.response("ListVersionsResult", entry: "Version") { xml in
             xml.add("Name", bucket.name)
             xml.add("KeyMarker", name: page.query.after)
@@ -141,7 +147,7 @@ struct ListingCalls {
 
     /// Serves ListMultipartUploads.
     func uploads() async throws -> S3Response {
-        let page = try await page(after: call.bytes("key-marker"), ofUploads: true)
+        let page = try await page(after: call.key("key-marker"), ofUploads: true)
         return page.response("ListMultipartUploadsResult", entry: "Upload") { xml in
             xml.add("Bucket", bucket.name)
             xml.add("KeyMarker", name: page.query.after)

@@ -18,45 +18,63 @@ struct ObjectCalls {
         guard call["content-range"] == nil else {
             throw S3Error.notImplemented("Content-Range in a put")
         }
-        if call["x-amz-copy-source"] != nil { return .copied(try await copy(), "CopyObjectResult") }
-        return .stored(
-            try await object.put(
-                context.content(), headers: call.objectHeaders(), if: Conditions(call).require))
+        let isCopy = call["x-amz-copy-source"] != nil
+        let record =
+            isCopy
+            ? try await copy()
+            : try await object.put(
+                context.content(), headers: call.objectHeaders(),
+                if: Conditions(ofChange: call).require)
+        var response: S3Response = isCopy ? .copied(record, "CopyObjectResult") : .stored(record)
+        await context.announceExpiry(of: record, in: object.bucket, to: &response)
+        return response
+    }
+
+    /// Returns whether a directive asks for the request's headers instead of the source's.
+    private func replaces(_ directive: String) throws -> Bool {
+        guard [nil, "COPY", "REPLACE"].contains(call[directive]) else {
+            throw S3Error(.invalidArgument, "\(directive) must be COPY or REPLACE")
+        }
+        return call[directive] == "REPLACE"
     }
 
     private func copy() async throws -> NameRecord {
-        let directive = call["x-amz-metadata-directive"] ?? "COPY"
-        guard ["COPY", "REPLACE"].contains(directive) else {
-            throw S3Error(.invalidArgument, "x-amz-metadata-directive must be COPY or REPLACE")
-        }
-        let replacement = directive == "REPLACE" ? try call.objectHeaders() : nil
+        let metadata = try replaces("x-amz-metadata-directive") ? call.metadata() : nil
+        let tags = try replaces("x-amz-tagging-directive") ? call.tags() : nil
         // The copy computes its own checksum, because that of a multipart source would not fit it.
         func headers(_ source: NameRecord) -> [ObjectHeader] {
-            replacement ?? source.headers.filter { !$0.isChecksum }
+            (metadata ?? source.headers.filter { !$0.isChecksum && !$0.isTagSet })
+                + (tags ?? source.headers.filter(\.isTagSet))
         }
         let algorithm = try call[UploadChecksum.algorithmHeader].map(
             BodyChecksum.Algorithm.init(named:))
         let isOntoItself =
             try call.copySource().map { $0 == (object.bucket.name, object.name) } == true
+        if isOntoItself { try context.identity.require(.write, object.bucket.name, object.name) }
+        let conditions = Conditions(ofChange: call)
         // A copy onto itself changes only the headers, unless a new checksum needs the bytes.
         if !isOntoItself || algorithm != nil, let source = try await context.copySource() {
             return try await object.put(
                 source.adding(algorithm ?? source.record.checksum?.algorithm),
-                headers: headers(source.record), if: Conditions(call).require)
+                headers: headers(source.record)
+            ) {
+                try context.requireClient()
+                try conditions.require($0)
+            }
         }
-        guard replacement != nil || call["x-amz-storage-class"] != nil else {
+        guard metadata != nil || tags != nil || call["x-amz-storage-class"] != nil else {
             throw S3Error(.invalidRequest, "a copy onto itself must replace the object's metadata")
         }
         return try await object.setHeaders {
             $0.headers.filter(\.isChecksum) + headers($0)
         } if: {
             try context.sourceConditions.require($0)
-            try Conditions(call).require($0)
+            try conditions.require($0)
         }
     }
 
     func delete() async throws -> S3Response {
-        try await object.delete(if: Conditions(call).require)
+        try await object.delete(if: Conditions(ofChange: call).require)
         return .noContent
     }
 

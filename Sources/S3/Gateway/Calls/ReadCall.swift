@@ -86,6 +86,7 @@ struct ReadCall {
             try context.reserve(forContent: min(pieceLimit, UInt64(range.count)))
             return range
         }
+        await context.announceExpiry(of: reader.record, in: object.bucket, to: &response)
         guard reader.length > 0 else { return response }
         if reader.isFetched, reader.length <= Download.smallSize,
             let bytes = try await reader.next()
@@ -125,7 +126,14 @@ struct ReadCall {
     private func headers(of record: NameRecord, isWhole: Bool) throws -> [ObjectHeader] {
         var headers: [ObjectHeader] = []
         headers.reserveCapacity(record.headers.count + 6)
-        headers += record.headers.lazy.filter { !$0.isChecksum }
+        for header in record.headers where !header.isChecksum {
+            guard header.isTagSet else {
+                headers.append(header)
+                continue
+            }
+            let count = header.value.split(separator: "&").count
+            headers.append(ObjectHeader("x-amz-tagging-count", "\(count)"))
+        }
         if isWhole, call["x-amz-checksum-mode"]?.uppercased() == "ENABLED" {
             headers += record.checksum?.headers ?? []
         }

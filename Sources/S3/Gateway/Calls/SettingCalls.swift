@@ -4,7 +4,7 @@ import Bytes
 import HTTPServer
 import Model
 
-/// The calls for the settings and ACLs of a bucket or object.
+/// The calls for the settings of a bucket, also for those of features that the gateway lacks.
 struct SettingCalls {
     let context: CallContext
     let bucket: BucketHandle
@@ -12,107 +12,72 @@ struct SettingCalls {
     private var call: S3Call { context.call }
     private var setting: Setting { Setting(call) }
 
-    /// Throws unless the call's bucket or object exists.
-    private func requireSubject() async throws {
-        if call.name.isEmpty {
-            _ = try await BucketLife(bucket).creationTime()
-        } else {
-            _ = try await BucketObject(call.name, in: bucket).head()
-        }
-    }
-
-    /// Answers for a setting that the gateway lacks, and that is therefore never set.
-    func getDefault() async throws -> S3Response {
-        try await requireSubject()
-        return try DefaultSettings.response(to: call)
-    }
-
     func get() async throws -> S3Response {
         guard let bytes = try await BucketConfiguration(of: bucket)[setting] else {
             throw setting.absence
         }
-        // Only policies that open the bucket to everyone can be stored; see ``PublicPolicy``.
         if call.query["policyStatus"] != nil {
-            return .document("PolicyStatus") { $0.add("IsPublic", true) }
+            let grants = try PublicPolicy.grantee(of: bytes, for: bucket.name).grants
+            return .document("PolicyStatus") { $0.add("IsPublic", !grants.isEmpty) }
         }
-        return S3Response(
-            headers: [
-                ObjectHeader(
-                    "Content-Type", setting == .policy ? "application/json" : "application/xml")
-            ], body: .bytes(ByteBuffer(bytes: bytes)))
+        guard setting != .policy else {
+            return S3Response(
+                headers: [ObjectHeader("Content-Type", "application/json")],
+                body: .bytes(ByteBuffer(bytes: bytes)))
+        }
+        var response = S3Response.xml(ByteBuffer(bytes: bytes))
+        if setting == .lifecycle { response.headers.append(TransitionSize(stored: bytes).header) }
+        return response
     }
 
     func put() async throws -> S3Response {
-        let document = try await context.body(limit: UInt64(BucketConfiguration.documentLimit))
-        try await store(setting.checked(document, for: bucket.name))
-        return setting == .policy ? .noContent : S3Response()
+        let text = try await setting.checked(document(), for: bucket.name)
+        guard setting == .lifecycle else {
+            try await store(text, as: setting.rawValue)
+            return setting == .cors ? S3Response() : .noContent
+        }
+        let size = try TransitionSize(call)
+        try await store(text.map { $0 + size.mark }, as: setting.rawValue)
+        return S3Response(headers: [size.header])
     }
 
     func delete() async throws -> S3Response {
-        try await store(nil)
+        try await store(nil, as: setting.rawValue)
         return .noContent
     }
 
-    private func store(_ text: String?) async throws {
-        defer { context.shared.settings.forget(bucket.name) }
-        try await BucketConfiguration.set(setting.rawValue, to: text, in: bucket)
-    }
+    // MARK: Features that the gateway lacks
 
-    // MARK: ACLs, which only describe what the policy and the key file decide
-
-    /// Returns whether everyone may read the object; for a bucket, whether that holds for all objects.
-    private func isPublic() async throws -> Bool {
-        let everyone = try await context.settings(of: bucket.name).everyone
-        return [everyone, context.anonymous].contains { $0.may(.read, bucket.name, call.name) }
-    }
-
-    /// Throws unless a canned ACL asks for what is the case.
-    ///
-    /// Clients send `private` with every upload, where it does not override a policy at AWS either. So
-    /// it is compared with the policy only if it `isExplicit`, in a call that sets nothing but the ACL.
-    func require(acl: String, isExplicit: Bool = false) async throws {
-        let isTrue =
-            switch acl {
-            case "private", "bucket-owner-full-control", "bucket-owner-read":
-                isExplicit ? try await !isPublic() : true
-            case "public-read": try await isPublic()
-            case "public-read-write", "authenticated-read", "aws-exec-read", "log-delivery-write":
-                false
-            default: throw S3Error(.invalidArgument, "x-amz-acl must be private or public-read")
-            }
-        guard !isTrue else { return }
-        throw S3Error.notImplemented(
-            "an ACL that differs from the bucket's policy: put or delete a policy that allows s3:GetObject to *"
-        )
-    }
-
-    func putACL() async throws -> S3Response {
-        try await requireSubject()
-        guard let acl = call["x-amz-acl"], !call.http.hasBody else {
-            throw S3Error.notImplemented("lists of grants, but only x-amz-acl")
+    func getDefault() async throws -> S3Response {
+        try await context.requireSubject(in: bucket)
+        guard call.name.isEmpty else {
+            throw S3Error(.invalidRequest, "Bucket is missing Object Lock Configuration")
         }
-        try await require(acl: acl, isExplicit: true)
+        let feature = AbsentFeature(call)
+        if feature.isStored, let text = try await BucketConfiguration(of: bucket)[feature.name] {
+            return .xml(ByteBuffer(string: text))
+        }
+        // With an `id`, the call asks for one entry of a list, which is empty.
+        return try feature.unsetResponse(isForEntry: call.query["id"] != nil)
+    }
+
+    func putDefault() async throws -> S3Response {
+        let feature = AbsentFeature(call)
+        try await store(feature.checked(document()), as: feature.name)
         return S3Response()
     }
 
-    func getACL() async throws -> S3Response {
-        try await requireSubject()
-        let isPublic = try await isPublic()
-        let grantee: StaticString =
-            "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
-        return .document("AccessControlPolicy") { xml in
-            xml.addOwner()
-            xml.group("AccessControlList") { xml in
-                xml.add(markup: grantee)
-                xml.add(markup: "\"CanonicalUser\">")
-                xml.addOwnerFields()
-                xml.add(markup: "</Grantee><Permission>FULL_CONTROL</Permission></Grant>")
-                guard isPublic else { return }
-                xml.add(markup: grantee)
-                xml.add(
-                    markup: "\"Group\"><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI>")
-                xml.add(markup: "</Grantee><Permission>READ</Permission></Grant>")
-            }
-        }
+    func deleteDefault() async throws -> S3Response {
+        try await store(nil, as: AbsentFeature(call).name)
+        return .noContent
+    }
+
+    private func document() async throws -> [UInt8] {
+        try await context.body(limit: UInt64(BucketConfiguration.documentLimit))
+    }
+
+    func store(_ text: String?, as name: String) async throws {
+        defer { context.shared.settings.forget(bucket.name) }
+        try await BucketConfiguration.set(name, to: text, in: bucket)
     }
 }

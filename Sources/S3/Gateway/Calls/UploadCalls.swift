@@ -88,7 +88,15 @@ struct UploadCalls {
     /// Serves CompleteMultipartUpload: checks the client's list, and passes it to ``MultipartUpload``.
     func complete() async throws -> S3Response {
         let upload = try upload()
-        let listed = try await context.document("CompleteMultipartUpload").all("Part")
+        // Some SDKs give the root the name of their own type.
+        let listed = try await context.document(
+            "CompleteMultipartUpload", "CompletedMultipartUpload", "MultipartUpload"
+        ).all("Part")
+        // The client would take a checksum for verified that the gateway cannot compute.
+        for field in listed.lazy.flatMap(\.children)
+        where field.name.hasPrefix("Checksum") && !field.bytes.isEmpty {
+            _ = try BodyChecksum.Algorithm(named: String(field.name.dropFirst("Checksum".count)))
+        }
         let numbers = listed.compactMap { $0["PartNumber"].flatMap { Int($0) } }
         guard !listed.isEmpty, numbers.count == listed.count else {
             throw S3Error(.malformedXML, "the document must have parts, each with a PartNumber")
@@ -110,17 +118,22 @@ struct UploadCalls {
                 return stored?.algorithm == algorithm && stored?.value == stated
             }
         }
+        context.keepAlive()
         let record = try await upload.complete(
-            numbers, isWanted: isWanted, headers: headers, if: Conditions(call).require)
-        return response("CompleteMultipartUploadResult") {
+            numbers, isWanted: isWanted, headers: headers, if: Conditions(ofChange: call).require)
+        var response = response("CompleteMultipartUploadResult") {
             $0.add("Location", context.location)
             $0.add(record.etag)
             record.checksum?.write(to: &$0)
         }
+        await context.announceExpiry(of: record, in: object.bucket, to: &response)
+        return response
     }
 
     /// Returns the headers of a completed object, unless its size or checksum is not the announced one.
     private func headers(_ stored: [ObjectHeader], _ parts: [NameRecord]) throws -> [ObjectHeader] {
+        // This is the last step at which the upload can stay open for another attempt.
+        try context.requireClient()
         let size = parts.reduce(0) { $0 + $1.size }
         guard [nil, "\(size)"].contains(call["x-amz-mp-object-size"]) else {
             throw S3Error(

@@ -206,9 +206,7 @@ struct KeyFile {
             note(.ineffective, "\(subject) grants nothing, because no bucket can have that name")
             return nil
         }
-        if grant.right == .tagging {
-            note(.ignored, "\(subject) is ignored, because the gateway stores no tags")
-        } else if case .object = grant.scope {
+        if case .object = grant.scope {
             note(.obeyed, "\(subject) applies to that one object, although SeaweedFS ignores it")
         } else if grant.right == .admin, action.hasSuffix("/*"), grant.scope.isWholeBucket {
             note(

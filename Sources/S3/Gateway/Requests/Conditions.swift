@@ -13,10 +13,17 @@ struct Conditions: Sendable {
     init(_ call: S3Call, prefix: String = "") {
         // Most requests have no condition, and this test spares them four lookups.
         guard !prefix.isEmpty || call.http.hasHeader(prefix: "if-") else { return }
-        match = call[prefix + "if-match"]
-        noneMatch = call[prefix + "if-none-match"]
+        match = call[prefix + "if-match"].flatMap { $0.isEmpty ? nil : $0 }
+        noneMatch = call[prefix + "if-none-match"].flatMap { $0.isEmpty ? nil : $0 }
         modifiedSince = call[prefix + "if-modified-since"].flatMap { HTTPDate.parse($0) }
         unmodifiedSince = call[prefix + "if-unmodified-since"].flatMap { HTTPDate.parse($0) }
+    }
+
+    /// Reads the conditions of a change, for which RFC 9110 ignores `If-Modified-Since` and weak tags.
+    init(ofChange call: S3Call) {
+        self.init(call)
+        modifiedSince = nil
+        match = match?.listItems.filter { !$0.hasPrefix("W/") }.joined(separator: ",")
     }
 
     /// Returns whether a header's list of ETags has the record's, or `*`.

@@ -20,7 +20,12 @@ struct Fields: Sendable {
                 }
                 return name.count
             }
-            add(lowered, text(value, value.indices))
+            let decoded = text(value, value.indices)
+            // Only a replacement character makes the text longer than its bytes.
+            add(
+                lowered,
+                decoded.utf8.count == value.count
+                    ? decoded : HeaderCharset.western(value.indices.map { value[$0] }))
         }
         guard items.count <= Self.limit else {
             throw S3Error(.requestHeaderSectionTooLarge, "a request can have \(Self.limit) headers")

@@ -3,33 +3,44 @@ import HTTPServer
 /// The calls that the gateway serves; it refuses a request that asks for anything else.
 enum Operation: CaseIterable {
     case listBuckets, createBucket, headBucket, deleteBucket, preflight
-    /// Reads a setting that is the same for all buckets.
-    case getDefault
+    /// The calls for an ``AbsentFeature``.
+    case getDefault, putDefault, deleteDefault
     case getSetting, putSetting, deleteSetting, getACL, putACL
     case listObjects, listVersions, listUploads, deleteObjects
     case getObject, getObjectDefault, putObject, postObject, deleteObject
+    case getTags, putTags, deleteTags
     case beginUpload, putPart, listParts, completeUpload, abortUpload
 
+    /// The parameters that make a request for an object mean another call.
+    private static let objectSubresources = Set(
+        AbsentFeature.ofObjects + [
+            "acl", "annotation", "attributes", "tagging", "torrent", "uploadId",
+        ])
+
     /// The parameters that make a request mean another call.
-    static let subresources = Set(
-        DefaultSettings.ofBuckets + DefaultSettings.ofObjects + Setting.allCases.map(\.rawValue)
-    ).union([
-        "abac", "acl", "annotation", "attributes", "delete", "metadataConfiguration",
-        "metadataInventoryTable",
-        "metadataJournalTable", "metadataTable", "policyStatus", "renameObject", "restore",
-        "select", "session", "torrent", "uploadId",
-        "uploads", "versions",
-    ])
+    static let subresources = objectSubresources.union(
+        AbsentFeature.ofBuckets + Setting.allCases.map(\.rawValue) + [
+            "abac", "delete", "events", "max-directory-buckets", "metadataConfiguration",
+            "metadataInventoryTable",
+            "metadataJournalTable", "metadataTable", "policyStatus", "renameObject", "restore",
+            "select", "session", "uploads", "versions",
+        ])
+
+    /// The parameters of listings, which clients also send without a value.
+    private static let listingParameters: Set = [
+        "continuation-token", "delimiter", "encoding-type", "fetch-owner", "key-marker",
+        "list-type", "marker", "max-keys", "max-uploads", "prefix", "start-after",
+        "upload-id-marker", "version-id-marker", "max-buckets", "bucket-region", "id", "",
+    ]
 
     /// The beginnings of the headers that ask for a missing feature, with the values that do not.
     private static let refusedHeaders: [(prefix: String, harmless: [String])] = [
+        ("x-amz-server-side-encryption-bucket-key-enabled", ["false", "False"]),
         ("x-amz-server-side-encryption", []), ("x-amz-copy-source-server-side-encryption", []),
-        ("x-amz-object-lock-", []), ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
-        ("x-amz-grant-", []), ("x-amz-object-ownership", ["BucketOwnerEnforced"]),
+        ("x-amz-object-lock-legal-hold", ["OFF"]), ("x-amz-object-lock-", []),
+        ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
         ("x-amz-mfa", []), ("x-amz-meta-snowball-auto-extract", []),
-        ("x-amz-expected-bucket-owner", [XMLWriter.owner]),
-        ("x-amz-source-expected-bucket-owner", [XMLWriter.owner]),
-        ("x-amz-tagging", ["COPY", "REPLACE"]), ("x-amz-website-redirect-location", []),
+        ("x-amz-website-redirect-location", []),
         ("x-amz-storage-class", ["STANDARD", "REDUCED_REDUNDANCY"]),
         ("x-amz-write-offset-bytes", []),
         ("x-amz-if-match-", []), ("x-amz-security-token", []),
@@ -54,19 +65,13 @@ enum Operation: CaseIterable {
 
     init(_ call: S3Call) throws {
         let method = call.http.method
-        let isReading = method == .get || method == .head
-        // A parameter of a future call must not turn that call into a plain put or delete. So in a
-        // request that changes something, any parameter without a value counts as a subresource.
-        // Names with `x-` belong to signatures and clients. Several subresources match no call.
-        let subresource = call.query.items.filter { name, value in
-            Self.subresources.contains(name)
-                || (!isReading && value.isEmpty && !name.lowercased().hasPrefix("x-"))
-        }.map(\.name).joined(separator: "&")
+        let subresource = call.query.items.filter { Self.choosesCall($0.name, $0.value, in: call) }
+            .map(\.name).joined(separator: "&")
         let operation =
-            if call.bucket == nil {
-                method == .get && subresource.isEmpty ? Self.listBuckets : nil
-            } else if method == .options {
+            if method == .options {
                 Self.preflight
+            } else if call.bucket == nil {
+                method == .get && subresource.isEmpty ? Self.listBuckets : nil
             } else if call.name.isEmpty {
                 Self.forBucket(method, subresource)
             } else {
@@ -80,6 +85,21 @@ enum Operation: CaseIterable {
         self = operation
     }
 
+    /// Returns whether a parameter is a subresource; several of those match no call.
+    ///
+    /// A parameter of a future call must not turn that call into a plain put, delete or listing. So any
+    /// parameter without a value counts, except those with `x-`, which belong to signatures and clients.
+    private static func choosesCall(_ name: String, _ value: String, in call: S3Call) -> Bool {
+        let isReading = call.http.method == .get || call.http.method == .head
+        // Web pages add parameters of their own to the URLs of objects, such as `location=de` or `123`.
+        if isReading, !call.name.isEmpty {
+            return (value.isEmpty ? subresources : objectSubresources).contains(name)
+        }
+        return subresources.contains(name)
+            || (value.isEmpty && !name.lowercased().hasPrefix("x-")
+                && !(isReading && listingParameters.contains(name)))
+    }
+
     private static func forBucket(_ method: HTTPMethod, _ subresource: String) -> Operation? {
         switch (method, subresource) {
         case (.put, ""): .createBucket
@@ -90,7 +110,10 @@ enum Operation: CaseIterable {
         case (.get, "uploads"): .listUploads
         case (.get, "acl"): .getACL
         case (.put, "acl"): .putACL
-        case (.get, _) where DefaultSettings.ofBuckets.contains(subresource): .getDefault
+        case (.get, _) where AbsentFeature(named: subresource) != nil: .getDefault
+        case (.put, _) where AbsentFeature(named: subresource)?.isStored == true: .putDefault
+        case (.delete, _) where AbsentFeature(named: subresource)?.isDeletable == true:
+            .deleteDefault
         case (.get, _) where Setting(rawValue: subresource) != nil || subresource == "policyStatus":
             .getSetting
         case (.put, _) where Setting(rawValue: subresource) != nil: .putSetting
@@ -106,7 +129,10 @@ enum Operation: CaseIterable {
         case (.get, ""), (.head, ""): .getObject
         case (.get, "acl"): .getACL
         case (.put, "acl"): .putACL
-        case (.get, _) where DefaultSettings.ofObjects.contains(subresource): .getObjectDefault
+        case (.get, _) where AbsentFeature.ofObjects.contains(subresource): .getObjectDefault
+        case (.get, "tagging"): .getTags
+        case (.put, "tagging"): .putTags
+        case (.delete, "tagging"): .deleteTags
         case (.put, ""): .putObject
         case (.delete, ""): .deleteObject
         case (.post, "uploads"): .beginUpload

@@ -19,6 +19,7 @@ struct RangeRequest {
         let start = first ?? size - min(size, last ?? 0)
         guard start < size else {
             var error = S3Error(.invalidRange, "the object has \(size) bytes")
+            error.objectSize = size
             error.headers = [ObjectHeader("Content-Range", "bytes */\(size)")]
             throw error
         }

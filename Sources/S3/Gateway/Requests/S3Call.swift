@@ -15,6 +15,8 @@ final class S3Call {
         "cache-control", "content-disposition", "content-encoding", "content-language",
         "content-type", "expires",
     ]
+    /// The headers that SDKs move into the query of a presigned upload.
+    private static let hoistedHeaders = contentHeaders.filter { $0 != "expires" } + ["content-md5"]
 
     let http: HTTPRequest
     let query: Query
@@ -29,16 +31,20 @@ final class S3Call {
     private(set) var bucket: BucketName?
     /// The object's name, which is empty in a call for a bucket.
     private(set) var name: [UInt8] = []
+    private let dropsLeadingSlashes: Bool
 
     /// Parses a request; a host below one of `domains` names the bucket.
-    init(_ http: HTTPRequest, domains: [String]) throws {
+    init(_ http: HTTPRequest, domains: [String], dropsLeadingSlashes: Bool = false) throws {
         self.http = http
+        self.dropsLeadingSlashes = dropsLeadingSlashes
         query = http.query
         sentHeaders = try Fields(of: http)
         var headers = sentHeaders
         for (sent, value) in query.items.prefix(Fields.limit) {
             // AWS's SDK for JavaScript puts the checksum of an empty body into the URLs that it signs.
-            guard case let name = sent.lowercased(), name.hasPrefix("x-amz-"), headers[name] == nil,
+            guard case let name = sent.lowercased(), headers[name] == nil,
+                name.hasPrefix("x-amz-")
+                    || (http.method == .put && Self.hoistedHeaders.contains(name)),
                 (name, value) != ("x-amz-checksum-crc32", "AAAAAA==")
             else { continue }
             headers.add(name, value)
@@ -57,6 +63,26 @@ final class S3Call {
         } else if path.count > 1 {
             (bucket, name) = try Self.split(Array(path.dropFirst()))
         }
+        if dropsLeadingSlashes { name = try objectKey(name) }
+    }
+
+    /// Returns the key of the object that a client calls `name`.
+    func objectKey(_ name: [UInt8]) throws -> [UInt8] {
+        let key = normalized(name)
+        // A change of an object must not turn into one of its bucket.
+        guard !key.isEmpty || name.isEmpty || http.method == .get || http.method == .head else {
+            throw S3Error(.invalidArgument, "an object key needs more than slashes")
+        }
+        return key
+    }
+
+    private func normalized(_ name: [UInt8]) -> [UInt8] {
+        dropsLeadingSlashes ? Array(name.drop { $0 == UInt8(ascii: "/") }) : name
+    }
+
+    /// Whether the URL claims a signature, so that the request is either verified or refused.
+    var hasSignedQuery: Bool {
+        query["X-Amz-Algorithm"] != nil || query[LegacySignature.keyParameter] != nil
     }
 
     /// Returns the part of a `Host` header before one of the domains, which is a bucket's name.
@@ -74,15 +100,28 @@ final class S3Call {
     }
 
     /// Takes the name and the headers from a form, since nothing else of its request is signed.
-    func adopt(_ form: Fields) throws {
+    func adopt(_ form: Fields, fileType: String) throws {
         guard let key = form["key"], !key.isEmpty else {
             throw S3Error(.invalidArgument, "the form needs the field key before its file")
         }
-        name = Array(key.utf8)
+        name = try objectKey(Array(key.utf8))
         try Self.check(name: name)
         headers = Fields()
         for (name, value) in form.items {
-            headers.add(["acl", "tagging"].contains(name) ? "x-amz-\(name)" : name, value)
+            if name == "tagging", !value.isEmpty {
+                let tags = try TagSet(document: Array(value.utf8), limit: TagSet.objectLimit)
+                headers.add(TagSet.header, tags.encoded)
+            } else {
+                headers.add(name == "acl" ? "x-amz-acl" : name, value)
+            }
+        }
+        // No policy covers the file's own type, so it must not be one that a browser would run.
+        let type = fileType.lowercased().prefix { $0 != ";" }.trimming(while: \.isWhitespace)
+        let canRun =
+            fileType.contains(",") || type.hasPrefix("multipart/")
+            || ["html", "xml", "xsl", "script", "unknown", "*"].contains(where: type.hasSuffix)
+        if headers["content-type"] == nil, type.contains("/"), !canRun {
+            headers.add("content-type", fileType)
         }
     }
 
@@ -123,7 +162,8 @@ final class S3Call {
 
     subscript(header: String) -> String? { headers[header] }
 
-    func bytes(_ parameter: String) -> [UInt8] { Array((query[parameter] ?? "").utf8) }
+    /// Returns a parameter that is an object key, or the beginning of one.
+    func key(_ parameter: String) -> [UInt8] { normalized(Array((query[parameter] ?? "").utf8)) }
 
     func number(_ parameter: String, in range: ClosedRange<Int> = 0...Int(Int32.max)) throws -> Int?
     {
@@ -151,11 +191,18 @@ final class S3Call {
             throw S3Error(
                 .invalidArgument, "x-amz-copy-source must be a percent-encoded bucket/name")
         }
-        return (bucket, name)
+        return (bucket, try objectKey(name))
     }
 
     /// Returns the headers to store with a new object.
-    func objectHeaders() throws -> [ObjectHeader] {
+    func objectHeaders() throws -> [ObjectHeader] { try metadata() + tags() }
+
+    func tags() throws -> [ObjectHeader] {
+        try self[TagSet.header].map { try TagSet(encoded: $0).headers } ?? []
+    }
+
+    /// Returns the user's metadata and the standard headers.
+    func metadata() throws -> [ObjectHeader] {
         var stored = headers.items.filter { $0.name.hasPrefix(Self.metadataPrefix) }
         // The limit on metadata counts names without their prefix, and that on all headers with it.
         func size(omitting omitted: Int) -> Int {

@@ -2,13 +2,15 @@ import S3Client
 
 extension XMLTree {
     /// Parses a request's document, which must have one of these roots.
-    init(_ bytes: [UInt8], root: String...) throws {
+    init(_ bytes: [UInt8], root: String...) throws { try self.init(bytes, roots: root) }
+
+    init(_ bytes: [UInt8], roots: [String]) throws {
         self = try Result { try XMLTree(parsing: bytes) }.mapError {
             S3Error(.malformedXML, "\($0)")
         }
         .get()
-        guard root.contains(name) else {
-            throw S3Error(.malformedXML, "the document must be a \(root[0])")
+        guard roots.contains(name) else {
+            throw S3Error(.malformedXML, "the document must be a \(roots[0])")
         }
     }
 

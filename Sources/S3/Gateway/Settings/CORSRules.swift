@@ -58,8 +58,17 @@ struct CORSRules: Sendable {
             })
     }
 
+    /// Throws for an origin that can never match; rules that are stored already may have one.
+    func checkOrigins() throws {
+        do {
+            _ = try OriginList(rules.flatMap(\.origins))
+        } catch {
+            throw S3Error(.invalidRequest, error.description)
+        }
+    }
+
     /// Returns whether a text matches one of the patterns, in which one `*` stands for any text.
-    private static func fits(_ text: some StringProtocol, anyOf patterns: [String]) -> Bool {
+    static func fits(_ text: some StringProtocol, anyOf patterns: [String]) -> Bool {
         patterns.contains { pattern in
             guard let star = pattern.utf8.firstIndex(of: UInt8(ascii: "*")) else {
                 return pattern == text
@@ -73,10 +82,10 @@ struct CORSRules: Sendable {
     /// Returns the headers of the first rule that allows a request, or its preflight.
     func headers(for call: S3Call) -> [ObjectHeader]? {
         // As at S3, the method that a request asks about counts before its own, also outside a preflight.
-        let method = call["access-control-request-method"] ?? call.http.method.description
-        let asked = call["access-control-request-headers"]?.lowercased().listItems ?? []
+        let method = call.sentHeaders["access-control-request-method"] ?? call.http.method.description
+        let asked = call.sentHeaders["access-control-request-headers"]?.lowercased().listItems ?? []
         // No request may have more headers than the limit, which also bounds the matching.
-        guard let origin = call["origin"], asked.count <= Fields.limit,
+        guard let origin = call.sentHeaders["origin"], asked.count <= Fields.limit,
             let rule = rules.first(where: { rule in
                 rule.methods.contains(method) && Self.fits(origin, anyOf: rule.origins)
                     && asked.allSatisfy { Self.fits($0, anyOf: rule.headers) }

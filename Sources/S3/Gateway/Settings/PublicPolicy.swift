@@ -6,6 +6,21 @@ enum PublicPolicy {
         "this policy, but only one that allows s3:GetObject or s3:ListBucket to the principal * "
             + "with no condition but s3:prefix"
     )
+    private static let publicWriting = S3Error.notImplemented(
+        "a policy that lets everyone write: allow only s3:GetObject and s3:ListBucket, "
+            + "as `mc anonymous set download` does"
+    )
+    private static let denial = S3Error.notImplemented(
+        "Deny, which would not bind the keys of the key file: remove that statement, "
+            + "since without a key only what a policy allows is possible"
+    )
+    /// The actions that can have no effect here, so that a statement may allow or deny them.
+    private static let inertActions: Set = [
+        "s3:putobjectacl", "s3:putobjectversionacl", "s3:putbucketacl", "s3:putobjectretention",
+        "s3:putobjectlegalhold", "s3:bypassgovernanceretention", "s3:putbucketversioning",
+        "s3:putbucketobjectlockconfiguration", "s3:putbucketwebsite", "s3:deletebucketwebsite",
+        "s3:putreplicationconfiguration", "s3:restoreobject",
+    ]
 
     /// Returns the identity that has what the policy grants to everyone.
     static func grantee(of document: [UInt8], for bucket: BucketName) throws -> Identity {
@@ -20,58 +35,85 @@ enum PublicPolicy {
 
     /// Translates a statement into the actions of a key file, such as `Read:photos/public/*`.
     ///
-    /// It throws for anything that would limit the statement, or grant more than reading and listing.
+    /// It throws for anything that would limit the statement, or let everyone change something. Other
+    /// reading actions grant nothing, which only exposes less than the policy's author expects.
     private static func grants(of statement: [String: JSONTree], for bucket: BucketName) throws
         -> [Identity.Grant]
     {
-        let all = JSONTree.text("*")
         guard
             Set(statement.keys).subtracting(["Sid", "Condition"]) == [
                 "Effect", "Principal", "Action", "Resource",
-            ],
-            statement["Effect"] == .text("Allow"),
-            [all, .object(["AWS": all]), .object(["AWS": .list([all])])].contains(
-                statement["Principal"])
+            ]
         else { throw unsupported }
         let actions = Set((statement["Action"]?.items ?? []).map { $0.text?.lowercased() ?? "" })
-        // Policies often have the two actions that need no grant here: objects have no versions, and
-        // any grant reveals the location. MinIO's client puts the latter into a statement of its own.
-        guard
-            actions.isSubset(of: [
-                "s3:getobject", "s3:getobjectversion", "s3:listbucket", "s3:getbucketlocation",
-            ])
+            .subtracting(inertActions)
+        if statement["Effect"] == .text("Deny") {
+            guard actions.isEmpty else { throw denial }
+            return []
+        }
+        let principal = statement["Principal"].map { $0.fields["AWS"] ?? $0 }
+        guard statement["Effect"] == .text("Allow"), principal?.items == [.text("*")],
+            statement["Principal"]?.fields.count ?? 0 <= 1
         else { throw unsupported }
-        let prefixes = try statement["Condition"].map(patterns)
-        guard prefixes == nil || actions == ["s3:listbucket"] else { throw unsupported }
+        guard
+            actions.allSatisfy({ action in
+                ["s3:get", "s3:list", "s3:head"].contains(where: action.hasPrefix)
+            })
+        else { throw publicWriting }
+        func allows(_ action: String) -> Bool { CORSRules.fits(action, anyOf: Array(actions)) }
+        let condition = statement["Condition"].flatMap { $0 == .object([:]) ? nil : $0 }
+        let prefixes = try condition.map(patterns)
+        guard prefixes == nil || !allows("s3:getobject") else { throw unsupported }
         var grants: [Identity.Grant] = []
-        let own = "arn:aws:s3:::\(bucket)"
         for resource in (statement["Resource"]?.items ?? []).map({ $0.text ?? "" }) {
-            guard resource == own || resource.utf8.starts(with: "\(own)/".utf8) else {
-                throw malformed("a Resource must be \(own), or begin with \(own)/")
-            }
-            let rest = String(decoding: resource.utf8.dropFirst(own.utf8.count), as: UTF8.self)
+            let (isBucket, objects) = try parts(of: resource, in: bucket)
             // Listing applies to the bucket's own resource, and reading to those of its objects.
-            guard actions.contains(rest.isEmpty ? "s3:listbucket" : "s3:getobject") else {
-                continue
+            if isBucket, allows("s3:listbucket") {
+                grants += try (prefixes ?? [""]).map { try grant(.list, bucket, $0) }
             }
-            for pattern in prefixes ?? [rest] {
-                // AWS's variables and inner wildcards are refused; a ``Scope`` calls a final `*` a prefix.
-                guard !pattern.contains("${"),
-                    let grant = Identity.Grant(
-                        "\(rest.isEmpty ? "List" : "Read"):\(bucket)\(pattern)"),
-                    !grant.scope.isPattern
-                else {
-                    throw S3Error.notImplemented(
-                        "patterns in a policy, other than one * at the end")
-                }
-                grants.append(grant)
+            if let objects, allows("s3:getobject") {
+                grants.append(try grant(.read, bucket, objects))
             }
         }
-        guard !grants.isEmpty || actions == ["s3:getbucketlocation"] else {
+        guard !grants.isEmpty || actions.isDisjoint(with: ["s3:getobject", "s3:listbucket"]) else {
             throw malformed(
-                "no Action applies to the Resource: s3:GetObject needs one such as \(own)/*")
+                "no Action applies to the Resource: s3:GetObject needs one such as \(arn)\(bucket)/*"
+            )
         }
         return grants
+    }
+
+    private static let arn = "arn:aws:s3:::"
+
+    /// Returns whether a resource has the bucket itself, and the pattern of its objects, such as `/a/*`.
+    private static func parts(of resource: String, in bucket: BucketName) throws -> (
+        isBucket: Bool, objects: String?
+    ) {
+        let path = resource == "*" ? resource.utf8[...] : resource.utf8.dropFirst(arn.utf8.count)
+        let first = String(decoding: path.prefix { $0 != UInt8(ascii: "/") }, as: UTF8.self)
+        guard resource == "*" || resource.hasPrefix(arn),
+            ["\(bucket)", "\(bucket)*", "*"].contains(first)
+        else {
+            throw malformed("a Resource must be \(arn)\(bucket), or begin with \(arn)\(bucket)/")
+        }
+        let rest = String(decoding: path.dropFirst(first.utf8.count), as: UTF8.self)
+        return rest.isEmpty ? (true, first.hasSuffix("*") ? "/*" : nil) : (false, rest)
+    }
+
+    private static func grant(_ right: Identity.Right, _ bucket: BucketName, _ pattern: String)
+        throws -> Identity.Grant
+    {
+        var pattern = pattern
+        while pattern.hasSuffix("**") { pattern.removeLast() }
+        // A ``Scope`` calls a final `*` a prefix, and its `?` is one byte instead of one character.
+        guard !pattern.contains("${"), !pattern.utf8.contains(UInt8(ascii: "?")),
+            let grant = Identity.Grant("\(right.rawValue):\(bucket)\(pattern)"),
+            right == .read || !grant.scope.isPattern
+        else {
+            throw S3Error.notImplemented(
+                "the pattern \(pattern.debugDescription) in a policy: write one such as public/*")
+        }
+        return grant
     }
 
     /// Returns the paths that a condition on `s3:prefix` lets everyone list.

@@ -3,11 +3,12 @@ import Buckets
 import Locks
 import Model
 
-/// Keeps each bucket's policy and CORS rules, so that requests without a key cannot flood the cluster.
+/// Keeps each bucket's policy, CORS and lifecycle rules, so that requests without a key cannot flood the cluster.
 final class SettingsCache: Sendable {
     struct Entry: Sendable {
         var everyone = Identity.nobody
         var cors: CORSRules?
+        var lifetimes: [LifecycleRules.Lifetime] = []
     }
 
     private struct State {
@@ -17,18 +18,20 @@ final class SettingsCache: Sendable {
     }
 
     /// The time within which every gateway obeys a change; one request renews an entry after half of it.
-    private static let lifetime = Duration.seconds(1)
+    static let lifetime = Duration.seconds(1)
     private static let entryLimit = 1024
     private static let readLimit = 1024
 
     private let state = Mutex(State())
 
     /// Returns a bucket's settings; an absent bucket has none, so that callers cannot probe for names.
-    func entry(of bucket: BucketHandle, now: Duration) async throws -> Entry {
+    func entry(of bucket: BucketHandle, now: Duration, lifetime: Duration = lifetime) async throws
+        -> Entry
+    {
         let name = bucket.name
         let (known, changes) = try state.withLock { state -> (Entry?, Int) in
             if let known = state.entries[name],
-                now < known.readAt + Self.lifetime / (known.isRenewing ? 1 : 2)
+                now < known.readAt + lifetime / (known.isRenewing ? 1 : 2)
             {
                 return (known.entry, 0)
             }
@@ -45,6 +48,8 @@ final class SettingsCache: Sendable {
         do {
             let stored = try await BucketConfiguration(of: bucket)
             entry.cors = try stored[.cors].map(CORSRules.init)
+            // Rules that this release cannot read must not keep the bucket's readers out.
+            entry.lifetimes = (try? stored[.lifecycle].map(LifecycleRules.init))?.lifetimes ?? []
             if let policy = stored[.policy] {
                 entry.everyone = try PublicPolicy.grantee(of: policy, for: name)
             }
