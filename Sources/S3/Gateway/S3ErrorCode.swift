@@ -39,7 +39,8 @@ enum S3ErrorCode: String {
         case .noSuchKey: "The specified key does not exist."
         case .noSuchBucket: "The specified bucket does not exist"
         case .noSuchUpload:
-            "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed."
+            "The specified upload does not exist. The upload ID may be invalid, "
+                + "or the upload may have been aborted or completed."
         case .noSuchBucketPolicy: "The bucket policy does not exist"
         case .noSuchCORSConfiguration: "The CORS configuration does not exist"
         case .noSuchLifecycleConfiguration: "The lifecycle configuration does not exist"

@@ -11,7 +11,7 @@
     restored   a backup repairs a damaged name and chunk, and gives a bucket no TTL
     undeleted  `weed bucket` brings deleted objects back, and lists, creates and deletes buckets
     repaired   the advice for outdated, damaged and unprotected names works
-    stored     the stored bucket opens whole
+    stored     the stored bucket opens whole; stored_tags does that for tags and settings
     kills      the AWS command line syncs a tree and a file of S3_MEGABYTES there and back, while processes are killed
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
@@ -144,7 +144,7 @@ def keys(lab, _):
     lab.keys(**actions)
     s3, part = lab.begin(), {"uploadId": "0" * 32}
     s3.put("pics/kept")
-    calls = [("PUT", "pics", {}, ""), ("DELETE", "pics", {}, ""), ("HEAD", "pics", {}, "reader writer lister folder"),
+    calls = [("PUT", "pics", {}, "writer folder"), ("DELETE", "pics", {}, ""), ("HEAD", "pics", {}, "reader writer lister folder"),
              ("GET", "pics", {}, "lister"), ("GET", "pics", {"query": {"prefix": "a/"}}, "lister folder"), ("GET", "pics", {"query": {"uploads": ""}}, "lister"),
              ("GET", "pics/kept", {}, "reader"), ("HEAD", "pics/a/b", {}, "reader folder"), ("PUT", "pics/b", {}, "writer"), ("DELETE", "pics/a/b", {}, "writer folder"),
              ("PUT", "pics/a/b", {"headers": {"x-amz-copy-source": "pics/kept"}}, ""), ("PUT", "pics/a/b", {"query": {"x-amz-copy-source": "pics/kept"}}, ""),
@@ -396,6 +396,30 @@ def stored(lab, _):
     check(s3.expect(200, "HEAD", "pics/small").headers["x-amz-meta-a"] == "b", "the metadata has changed")
 
 
+def stored_tags(lab, _):
+    """With S3_WRITE_FIXTURE=1, this first stores the bucket."""
+    fixture, size = FIXTURE.with_name("tagged.tar.gz"), {"x-amz-transition-default-minimum-object-size": "varies_by_storage_class"}
+    documents = {"tagging": "<Tagging><TagSet><Tag><Key>team</Key><Value>kept</Value></Tag></TagSet></Tagging>",
+                 "versioning": "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>",
+                 "lifecycle": "<LifecycleConfiguration><Rule><ID>kept</ID><Status>Enabled</Status><DelMarkerExpiration/></Rule></LifecycleConfiguration>"}
+    if os.environ.get("S3_WRITE_FIXTURE"):
+        node, s3 = alone(lab)
+        s3.put("pics"), s3.put("pics/a", headers={"x-amz-tagging": "owner=a%26b"})
+        for name, text in documents.items():
+            s3.send("PUT", "pics", text.encode(), {name: ""}, size)
+        node.terminate()
+        with tarfile.open(fixture, "w:gz") as archive:
+            for path in node.directory.glob("s3*.dat"):
+                archive.add(path, path.name)
+        shutil.rmtree(node.directory)
+    shutil.unpack_archive(fixture, lab.base / "alone")
+    _, s3 = alone(lab)
+    tagging, versioning, lifecycle = (s3.expect(200, "GET", "pics", query={name: ""}) for name in documents)
+    found = [s3.expect(200, "GET", "pics/a", query={"tagging": ""}).all("TagSet", "Tag", "Value"), tagging.all("TagSet", "Tag", "Value"),
+             versioning.all("Status"), lifecycle.all("Rule", "ID"), {name: lifecycle.headers[name] for name in size}]
+    check(found == [["a&b"], ["kept"], ["Suspended"], ["kept"], size], f"the stored tags and settings are {found}")
+
+
 def kills(lab, random):
     lab.begin(servers=3, masters=3)
     gateways = [lab.nodes[-1], lab.gateway()]
@@ -429,4 +453,4 @@ def kills(lab, random):
 
 
 if __name__ == "__main__":
-    run_scenarios("s3", __doc__, [objects, bodies, keys, isolation, outage, secure, startup, restored, undeleted, repaired, stored, kills], GatewayCluster)
+    run_scenarios("s3", __doc__, [objects, bodies, keys, isolation, outage, secure, startup, restored, undeleted, repaired, stored, stored_tags, kills], GatewayCluster)

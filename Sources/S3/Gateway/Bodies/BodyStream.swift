@@ -82,7 +82,7 @@ final class BodyStream: BodySink, RawBody {
         let end = ContinuousClock.now + Self.discardTime
         var left = Self.discardLimit
         // A proxy such as Caddy cuts its own client off once it has the response, so that has to wait.
-        if !isUrgent, request.hasHeader("x-forwarded-for"), request.contentLength ?? 0 <= left {
+        if !isUrgent, request.hasHeader("x-forwarded-for"), (request.contentLength ?? 0) <= left {
             while left > 0, .now < end, let piece = try? await next() {
                 left -= piece.readableBytes
             }

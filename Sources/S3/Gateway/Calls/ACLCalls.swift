@@ -113,7 +113,8 @@ final class IgnoredACLs: Sendable {
             return
         }
         logger.warning(
-            "a client has asked for the ACL public-read, but objects stay private unless the bucket's policy publishes them",
+            "a client has asked for the ACL public-read, but objects stay private "
+                + "unless the bucket's policy publishes them",
             metadata: ["bucket": "\(bucket)"])
     }
 }

@@ -53,7 +53,7 @@ enum PublicPolicy {
         }
         let principal = statement["Principal"].map { $0.fields["AWS"] ?? $0 }
         guard statement["Effect"] == .text("Allow"), principal?.items == [.text("*")],
-            statement["Principal"]?.fields.count ?? 0 <= 1
+            (statement["Principal"]?.fields.count ?? 0) <= 1
         else { throw unsupported }
         guard
             actions.allSatisfy({ action in
