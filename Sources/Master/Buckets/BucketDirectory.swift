@@ -28,10 +28,16 @@ struct BucketDirectory {
             }
             && topology.layouts.allSatisfy { layout in
                 CollectionKind(layout.key.collection) == .files
-                    || layout.volumes.allSatisfy(topology.catalog.contains)
+                    || layout.volumes.allSatisfy(isAccountedFor)
             }
         guard !isComplete else { return }
         throw BucketError(.unavailable, "the leader is still waiting for its volume servers")
+    }
+
+    /// Returns whether the catalog has a volume, or deliberately goes without it.
+    private func isAccountedFor(_ id: VolumeID) -> Bool {
+        topology.catalog.contains(id)
+            || ReplicaSet(id, in: topology)?.isAbandonedNames(in: topology.catalog) == true
     }
 
     func list() throws(BucketError) -> LeaderReply {

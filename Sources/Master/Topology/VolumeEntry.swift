@@ -42,6 +42,11 @@ extension Topology {
     /// Updates the volumes that are affected by changes which ``catalog`` already has.
     mutating func noteCommitted(_ changes: [CatalogChange]) {
         update(changes.compactMap(\.volume))
+        for case .put(let row) in changes {
+            // A names volume can show an earlier one to be abandoned, which stops the bucket meanwhile.
+            guard let bucket = CollectionKind(row.collection).bucketOfNames else { continue }
+            for id in catalog.buckets[bucket].names.sorted() where id < row.id { dirty.append(id) }
+        }
         for case .replaceRule(let old, let new) in changes { noteChange(from: old, to: new) }
     }
 

@@ -85,6 +85,10 @@ struct Reporter {
                 info.readOnlyReason = nil
                 info.readOnlyCanDelete = false
             }
+            if world.buckets?.plant == .namesLookEmpty, volume.kind.holdsNames {
+                info.fileCount = 0
+                info.size = 8
+            }
             replicas[volume.id] = ListedReplica(
                 info: info, status: world.planted(status, of: volume.id, at: server))
             if volume.hold != .none { report.condition.heldVolumes.insert(volume.id) }

@@ -197,6 +197,9 @@ package final class ObservedReplica: ProtocolPeer, Sendable {
     /// The type of the replica's disk; `hdd` is the empty string.
     var diskType: String { DiskTypeName.inner(info.diskType) }
 
+    /// Whether the data file has nothing but its superblock.
+    var isEmpty: Bool { info.fileCount == 0 && info.size <= 8 }
+
     /// Its server's level, once the catalog is enabled and the server has reported a status.
     package var level: ProtocolLevel { status == nil ? .basic : server.level }
 

@@ -62,6 +62,11 @@ struct Checker<Map: ClusterMap> {
             note.wake(at: now + .seconds(1))
             return nil
         }
+        if set.isAbandonedNames(in: map.catalog) {
+            if running == nil { return abandonment() }
+            // The heartbeats during the deletion must not bring the row back.
+            if set.row.revision == 0 { return nil }
+        }
         if let change = bookkeeping() { return job(.record, [.record(change)]) }
         if LostDisks.mayExplainWait(of: set) { note.wake(at: now + .seconds(1)) }
         if needsReconfiguration(), note.mayTry(.reconfigure, now: now) {
@@ -302,6 +307,18 @@ struct Checker<Map: ClusterMap> {
         return steps.isEmpty ? nil : job(.delete, steps)
     }
 
+    /// Returns the next job that removes an abandoned names volume.
+    ///
+    /// The row goes first, which lets the bucket work. It is dropped instead of marked as deleted, so
+    /// that a replica with records is still adopted, and a standby deletes nothing.
+    private mutating func abandonment() -> Job? {
+        guard set.row.revision == 0 else {
+            return job(.record, [.record(.drop(set.id, revision: set.row.revision))])
+        }
+        let open = set.replicas.compactMap(\.observed)
+        return job(.delete, open.map { .remove($0.directory, .ifEmpty) })
+    }
+
     private mutating func maintenanceJob() -> Job? {
         if let held = set.members.first(where: { $0.isHeld && !$0.supports(.directives) }),
             let job = job(.cleanup, [.resume(held.directory)])
@@ -358,7 +375,7 @@ struct Checker<Map: ClusterMap> {
             !set.members.isEmpty && !set.missing.isEmpty
             && set.missing.allSatisfy { $0.absence == .expired }
         guard set.isWhole || haveOthersExpired,
-            set.members.allSatisfy({ $0.info.fileCount == 0 && $0.info.size <= 8 }),
+            set.members.allSatisfy(\.isEmpty),
             let seconds = LifeCycle(planner: planner, set: set).emptyLifetime
         else {
             note.emptySince = nil

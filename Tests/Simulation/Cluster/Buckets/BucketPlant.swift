@@ -47,6 +47,8 @@ enum BucketPlant: CaseIterable, Sendable {
     case reducedForGood
     /// New files get two of three replicas although three servers are up.
     case needlessReduction
+    /// Heartbeats hide the records of a names volume.
+    case namesLookEmpty
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
@@ -54,7 +56,7 @@ enum BucketPlant: CaseIterable, Sendable {
         case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
         case .reducedForGood, .needlessReduction: 11
         case .unknownAsDeleted, .noSeal: 2
-        case .expiryByGatewayClock, .outageAsLoss: 4
+        case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
         case .noDeletion: 6
         default: 5
         }
