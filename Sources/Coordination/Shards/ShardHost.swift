@@ -29,6 +29,7 @@ package final class ShardHost: Sendable {
     private let access: ShardAccess
     private let locator = ShardLocationUpdater()
     private let directories = Mutex<[Int: (keeper: ShardKeeper, scrubber: ShardScrubber)]>([:])
+    private let locationFiles = Mutex<[Int: LocationFile]>([:])
     private let stopFlag = Atomic(false)
 
     /// Creates a host without directories; `scrubPeriod` is in seconds, and 0 disables the scrub.
@@ -55,6 +56,9 @@ package final class ShardHost: Sendable {
 
     /// Finds the shards of a directory, and lets it take new ones.
     package func open(_ directory: ShardDirectory) {
+        let file = LocationFile(in: directory, logger: store.logger)
+        locator.recall(file.load())
+        locationFiles.withLock { $0[directory.number] = file }
         let keeper = ShardKeeper(directory, of: store, scrubPeriod: scrubPeriod)
         store.open(directory: directory.number)
         do {
@@ -69,6 +73,7 @@ package final class ShardHost: Sendable {
     /// Stops reporting and using the shards of a failed directory, and leaves its files alone.
     package func close(directory: Int) {
         directories.withLock { $0[directory] = nil }
+        locationFiles.withLock { $0[directory] = nil }
         store.close(directory: directory)
     }
 
@@ -238,9 +243,13 @@ package final class ShardHost: Sendable {
     /// Asks the leader for the holders of some bases; call it once a second.
     package func refreshLocations() { locator.refresh(environment) { isStopped } }
 
-    /// Notices lost files and overdue scrubs, and saves the marks; call it once a second.
+    /// Notices lost files and overdue scrubs, and saves marks and locations; call it once a second.
     package func tick(directory: Int) {
         directories.withLock { $0[directory]?.keeper }?.tick(isLast: isStopped)
+        guard !environment.isStalled(directory), let locations = locator.toSave else {
+            return
+        }
+        locationFiles.withLock { $0[directory] }?.save(locations)
     }
 
     /// Scrubs a bounded amount of data, and returns how long to wait before the next call.

@@ -25,6 +25,20 @@ final class KnownLocations: Sendable {
 
     var all: [ShardLocation] { state.withLock { $0.locations } }
 
+    /// Whether the leader has answered since the server started.
+    var isFromLeader: Bool { state.withLock { $0.expiry != nil } }
+
+    /// Adds locations from before a restart, unless the leader has named newer ones.
+    func recall(_ saved: [ShardLocation]) {
+        state.withLock { state in
+            guard state.expiry == nil else { return }
+            let known = state.locations
+            state.locations += saved.filter {
+                $0.number < format.ratio.total && !known.contains($0)
+            }
+        }
+    }
+
     func isDue(at now: Duration) -> Bool { state.withLock { $0.expiry }.map { now >= $0 } ?? true }
 
     /// Brings the next refresh forward, because a shard did not answer.
@@ -65,9 +79,28 @@ final class ShardLocationUpdater: Sendable {
         var entries: [ShardID: Entry] = [:]
         /// The rest of the current round, with the next encoding last.
         var unvisited: [ShardID] = []
+        /// What the directories had at the start, which a replica may need whenever it opens.
+        var recalled: [ShardID: [ShardLocation]] = [:]
+        var toSave: SavedLocations?
     }
 
     private let state = Mutex(State())
+
+    /// The locations as of the last complete round, or `nil` until the leader has answered.
+    ///
+    /// Before that, the files know at least as much, also about volumes that are still being opened.
+    var toSave: SavedLocations? { state.withLock { $0.toSave } }
+
+    /// Takes over the locations that a directory has kept.
+    func recall(_ saved: SavedLocations) {
+        state.withLock { state in
+            for (key, locations) in saved.entries {
+                let others = state.recalled[key] ?? []
+                state.recalled[key] = others + locations.filter { !others.contains($0) }
+                state.entries[key]?.locations?.recall(locations)
+            }
+        }
+    }
 
     /// Returns the locations of an encoding, which are refreshed for as long as they are retained.
     func locations(of format: ShardFormat) -> KnownLocations {
@@ -75,6 +108,7 @@ final class ShardLocationUpdater: Sendable {
             let key = format.id(of: 0)
             if let known = state.entries[key]?.locations { return known }
             let locations = KnownLocations(format)
+            locations.recall(state.recalled[key] ?? [])
             state.entries[key] = Entry(locations: locations)
             return locations
         }
@@ -101,5 +135,15 @@ final class ShardLocationUpdater: Sendable {
             guard let next, next.isDue(at: environment.now) else { continue }
             guard (try? next.refresh(environment)) != nil else { return }
         }
+        state.withLock { if $0.unvisited.isEmpty { Self.endRound(&$0) } }
+    }
+
+    private static func endRound(_ state: inout State) {
+        let all = state.entries.compactMapValues(\.locations)
+        guard state.toSave != nil || all.values.contains(where: \.isFromLeader) else { return }
+        var saved = SavedLocations()
+        saved.entries = all.mapValues(\.all).filter { !$0.value.isEmpty }
+        // An unchanged value keeps its storage, so that the directories compare it at no cost.
+        if saved != state.toSave { state.toSave = saved }
     }
 }

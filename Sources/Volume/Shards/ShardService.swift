@@ -104,8 +104,8 @@ package final class ShardService: Sendable {
         let host = host
         let directories = directories
         let ticks = usableDirectories.map { number in
-            ShardService.everySecond {
-                guard host.shards.count > 0 else { return }
+            ShardService.everySecond { [bases] in
+                guard host.shards.count > 0 || bases.isInUse else { return }
                 try? await directories.all[number].disk.run { host.tick(directory: number) }
             }
         }

@@ -3,6 +3,7 @@ import Model
 import Needles
 import Platform
 import ReplicaControl
+import TestSupport
 import Testing
 
 @testable import DiskSupport
@@ -93,6 +94,44 @@ import Testing
         for server in all.servers { server.condition = .up }
         all.hasLeader = false
         #expect(base.outcome == "right" && all.base(on: 5).outcome == "unreachable")
+    }
+
+    @Test func theHoldersAreRememberedAcrossRestartsUntilTheBaseIsGone() {
+        func tick() {
+            all[6].host.refreshLocations()
+            for directory in 0..<2 { all[6].host.tick(directory: directory) }
+        }
+        withExtendedLifetime(all.base(), tick)
+        all.hasLeader = false
+        for _ in 0..<2 {
+            all[6].restart()
+            // The volume is still being opened.
+            tick()
+            #expect(all.base().outcome == "right")
+        }
+        all.hasLeader = true
+        withExtendedLifetime(all.base(), tick)
+        tick()
+        #expect(all[6].files == [])
+    }
+
+    @Test func wrongSavedLocationsCauseNoWrongRead() {
+        let line = "7 1 0=holder:2 1=holder:3 2=holder:4 3=holder:5 200=holder:1\n"
+        all[6].put(Array(line.utf8), at: "/0/\(SavedLocations.fileName)")
+        all[6].restart()
+        let base = all.base()
+        all.hasLeader = false
+        #expect(base.outcome == "unreachable")
+        all.hasLeader = true
+        #expect(base.outcome == "right")
+    }
+
+    @Test func theSavedLocationsOfTheFixtureAreRead() throws {
+        let bytes = try #require(Files.read("\(Repository.fixtures)/shards/shards.locations"))
+        let saved = SavedLocations(parsing: Array("7\n\n-1 1 0=a:1\n".utf8) + bytes)
+        let id = ShardID(volume: 7, encoding: 0x0123_4567_89ab_cdef, number: 0)
+        #expect(saved.entries[id]?.map(\.server.grpc) == ["a:18080", "b:9", "[::1]:18081"])
+        #expect(saved.bytes == bytes)
     }
 
     @Test func aMovedShardIsFound() throws {

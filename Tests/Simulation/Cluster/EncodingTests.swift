@@ -44,6 +44,23 @@ import Testing
         }
     }
 
+    @Test func serversThatRestartWithoutALeaderReadTheirShards() {
+        play { world, id in
+            try world.complete(Self.encode, for: id)
+            try world.run(for: 3 * second)
+            let before = try (0..<History.keyCount).map { try world.get($0, in: id, on: 0) }
+            world.elect(after: 100 * second)
+            for machine in world.machines { machine.cutPower() }
+            for machine in world.machines { machine.start() }
+            try world.run(for: 10 * second)
+            for number in 0..<3 {
+                let after = try before.indices.map { try world.get($0, in: id, on: number) }
+                try world.expect(after == before, "the files, not \(after)")
+            }
+            try world.expect(world.leader == nil, "no leader yet")
+        }
+    }
+
     @Test func aFileThatIsStoredAgainDuringAnEncodeWinsAMergeAgainstItsDelete() {
         play(copies: 3, catching: [.appendTime]) { world, id in
             try world.begin(Self.encode, for: id, holding: \.isVerification)
