@@ -16,6 +16,8 @@ package struct MultipartUpload: Sendable {
     private static let objectLimit: UInt64 = 5 << 40
     /// The number of parts whose records are removed together.
     private static let removalWindow = 32
+    /// Marks an upload that replaces no object; a caller who may replace none finds no other upload.
+    private static let createOnly = ObjectHeader("create-only", "true")
 
     package static let absence = BucketError(
         .noUpload, "there is no such upload: it may have been completed or aborted")
@@ -41,7 +43,7 @@ package struct MultipartUpload: Sendable {
             let upload = MultipartUpload(
                 UploadID(time: environment.wallClock, random: environment.random()), of: object)
             var record = upload.newRecord(.openUpload)
-            record.headers = headers
+            record.headers = headers + (object.keepsExisting ? [createOnly] : [])
             if try await object.bucket.records.swap(upload.key, from: nil, to: record) {
                 return upload
             }
@@ -57,7 +59,8 @@ package struct MultipartUpload: Sendable {
 
     private func requireOpen(_ record: NameRecord?) throws -> NameRecord {
         guard let record, record.kind == .openUpload, record.upload == id,
-            record.name == object.name
+            record.name == object.name,
+            !object.keepsExisting || record.headers.contains(Self.createOnly)
         else { throw Self.absence }
         return record
     }
@@ -120,7 +123,8 @@ package struct MultipartUpload: Sendable {
         let wanted = Set(numbers)
         let parts = try await storedParts().filter { wanted.contains($0.number) && isWanted($0) }
         var record = try assemble(numbers, from: parts)
-        record.headers = try headers(open.headers, parts.map(\.record))
+        record.headers = try headers(
+            open.headers.filter { $0 != Self.createOnly }, parts.map(\.record))
         // 3. Up to here, a refusal leaves the upload open, so that the client can try again.
         let seen = try await object.confirmCondition(condition)
         // 4. An abort would delete the chunks, so the upload must be closed before the object has them.

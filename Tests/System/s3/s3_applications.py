@@ -37,7 +37,7 @@ import python_tools
 from cells import check
 from harness import LOOPBACK
 from local_cluster import Node, run_scenarios
-from s3_client import S3, GatewayCluster
+from s3_client import S3, GatewayCluster, completion
 from s3_protocol import gives, policy, signed_form, signed_url
 
 MIB = 1 << 20
@@ -232,6 +232,9 @@ def details(lab, _):
     query, document = s3.upload("pics/parts", b"a")
     s3.expect("NotImplemented", "POST", "pics/parts", document.replace(b"</Part>", b"<ChecksumSHA512>AA==</ChecksumSHA512></Part>"), query)
     s3.expect(200, "POST", "pics/parts", document.replace(b"Complete", b"Completed"), query)
+    s3.expect("NoSuchUpload", "POST", "pics/parts", completion(b"other"), query), s3.expect(200, "POST", "pics/parts", document, query)
+    s3.put("pics/moved", headers=(redirect := {"x-amz-website-redirect-location": "/a"})), s3.get("/")
+    check(redirect.items() <= dict(s3.expect(200, "GET", "pics/moved", query={"versionId": ""}).headers).items(), "the redirect is not returned")
     s3.put("pics/named", unsigned={"Content-Disposition": "inline; filename=é", "If-Match": ""})
     head = s3.expect(200, "HEAD", "pics/named", query={"location": "de", "123": ""}).headers
     check(head["content-disposition"].encode("latin-1").decode() == "inline; filename=é", f"the head is {head}")
@@ -325,6 +328,10 @@ def creators(lab, random):
         job.expect("AccessDenied", "DELETE", path), job.expect("AccessDenied", "DELETE", path, query={"tagging": ""})
         gives("AccessDenied", post_form(s3, signed_form([["starts-with", "$key", ""]], "job") | {"key": path[5:]}))
     check(job.expect(200, "POST", "pics", b"<Delete><Object><Key>whole</Key></Object></Delete>", {"delete": ""}).all("Error", "Code") == ["AccessDenied"], "a batch deletes")
+    foreign, document = s3.upload("pics/whole", b"a")
+    job.expect("NoSuchUpload", "PUT", "pics/whole", b"other", foreign | {"partNumber": 1}), job.expect("NoSuchUpload", "POST", "pics/whole", document, foreign)
+    job.expect("NoSuchUpload", "DELETE", "pics/whole", query=foreign), s3.expect(204, "DELETE", "pics/whole", query=foreign)
+    check("create-only" not in s3.expect(200, "HEAD", "pics/parts").headers, "an object shows the mark of its upload")
     job.put("pics/locks/a", b"1"), job.put("pics/locks/a", b"2"), job.expect(204, "DELETE", "pics/locks/a")
     check(s3.get("pics") == before and s3.get("pics/whole") == s3.get("pics/parts") == data, "an object has changed")
     check(s3.expect(200, "HEAD", "pics/whole").headers["x-amz-meta-m"] == "1", "the metadata has changed")
@@ -362,7 +369,8 @@ def through(kind, lab, random):
     check(reply.body == page and all(reply.headers[f"x-amz-meta-{name}"] == value for name, value in metadata.items()), "the object has changed")
     s3.put("pics/packed", packed := gzip.compress(page), headers={"content-encoding": "gzip", "expect": "100-continue"})
     check(s3.get("pics/packed", unsigned={"Accept-Encoding": ""}) == packed, "the proxy unpacks an object")
-    s3.expect(204, "DELETE", "pics/packed", headers={"content-length": "0"})
+    s3.put("pics/packed", b"a", headers={"expect": "100-Continue"})
+    s3.expect(204, "DELETE", "pics/packed", headers={"content-length": "0", "connection": "keep-alive"})
     check(b'"upgrade" did not arrive' in s3.expect("SignatureDoesNotMatch", "GET", "pics", headers={"upgrade": "a"}).body, "the dropped header is not named")
     large = random.randbytes(20 * MIB)
     s3.put("pics/large", large)

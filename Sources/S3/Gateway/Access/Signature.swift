@@ -37,13 +37,14 @@ struct Signature {
         guard Set(missing).count == missing.count else {
             throw claim.malformed("a header is signed twice")
         }
-        var restored = Fields()
-        for name in missing {
-            if let value = Self.onlyValue(of: name, in: call) { restored.add(name, value) }
-        }
+        let guesses = missing.map { (name: $0, values: Self.possibleValues(of: $0, in: call)) }
         // Some clients sign the path as they send it, and not in its canonical form.
         var variants = [(path: call.http.path, restored: Fields())]
-        if !restored.items.isEmpty {
+        for choice in 0..<(guesses.map(\.values.count).max() ?? 0) {
+            var restored = Fields()
+            for (name, values) in guesses where !values.isEmpty {
+                restored.add(name, values[choice % values.count])
+            }
             variants += [(PercentEncoding.path(call.path), restored), (call.http.path, restored)]
         }
         for (path, restored) in variants {
@@ -51,7 +52,7 @@ struct Signature {
                 request: try Self.canonical(call, claim, path: path, restored: restored), at: time)
             if areEqual(Array(previous.utf8), claim.signature) { return }
         }
-        let absent = missing.first { restored[$0] == nil } ?? missing.first
+        let absent = guesses.first(where: \.values.isEmpty)?.name ?? missing.first
         throw S3Error.wrongSignature(
             of: call,
             absent.map {
@@ -59,14 +60,15 @@ struct Signature {
             })
     }
 
-    /// Returns the one value that a signed header can have had before a proxy dropped it.
-    private static func onlyValue(of name: String, in call: S3Call) -> String? {
+    /// Returns the spellings of a signed header that a proxy has dropped, if its value means nothing here.
+    private static func possibleValues(of name: String, in call: S3Call) -> [String] {
         switch name {
-        case "content-length": call.http.hasBody ? nil : "0"
-        case "expect": "100-continue"
-        case "transfer-encoding": "chunked"
+        case "content-length": call.http.hasBody ? [] : ["0"]
+        case "expect": ["100-continue", "100-Continue"]
+        case "transfer-encoding": ["chunked"]
+        case "connection": ["keep-alive", "Keep-Alive", "close"]
         // A presigned URL can have the header in its query, from where the call has taken it.
-        default: call[name]
+        default: call[name].map { [$0] } ?? []
         }
     }
 

@@ -1,5 +1,6 @@
 import BucketMessages
 import Buckets
+import Digests
 import HTTPServer
 import Model
 import S3Client
@@ -121,6 +122,10 @@ struct UploadCalls {
         context.keepAlive()
         let record = try await upload.complete(
             numbers, isWanted: isWanted, headers: headers, if: Conditions(ofChange: call).require)
+        // A repeated completion finds the object, which another request may have made of other parts.
+        guard record.upload != upload.id || record.etag == Self.etag(ofParts: listed) else {
+            throw MultipartUpload.absence
+        }
         var response = response("CompleteMultipartUploadResult") {
             $0.add("Location", context.location)
             $0.add(record.etag)
@@ -128,6 +133,15 @@ struct UploadCalls {
         }
         await context.announceExpiry(of: record, in: object.bucket, to: &response)
         return response
+    }
+
+    /// Returns the ETag of an object that consists of the listed parts.
+    private static func etag(ofParts listed: [XMLTree]) -> ETag {
+        let digits = listed.flatMap { ($0["ETag"] ?? "").utf8.compactMap(\.hexValue) }
+        let digests = stride(from: 1, to: digits.count, by: 2).map {
+            digits[$0 - 1] << 4 | digits[$0]
+        }
+        return ETag(md5: HashFunction.md5.digest(digests), parts: UInt16(clamping: listed.count))
     }
 
     /// Returns the headers of a completed object, unless its size or checksum is not the announced one.

@@ -40,7 +40,6 @@ enum Operation: CaseIterable {
         ("x-amz-object-lock-legal-hold", ["OFF"]), ("x-amz-object-lock-", []),
         ("x-amz-bucket-object-lock-enabled", ["false", "False"]),
         ("x-amz-mfa", []), ("x-amz-meta-snowball-auto-extract", []),
-        ("x-amz-website-redirect-location", []),
         ("x-amz-storage-class", ["STANDARD", "REDUCED_REDUNDANCY"]),
         ("x-amz-write-offset-bytes", []),
         ("x-amz-if-match-", []), ("x-amz-security-token", []),
@@ -60,7 +59,7 @@ enum Operation: CaseIterable {
         if let name = call[UploadChecksum.algorithmHeader], !name.isEmpty {
             _ = try BodyChecksum.Algorithm(named: name)
         }
-        try S3Call.check(version: call.query["versionId"])
+        try S3Call.check(version: call.query["versionId"].flatMap { $0.isEmpty ? nil : $0 })
     }
 
     init(_ call: S3Call) throws {

@@ -15,6 +15,8 @@ final class S3Call {
         "cache-control", "content-disposition", "content-encoding", "content-language",
         "content-type", "expires",
     ]
+    /// As at AWS, a redirect is only returned, since it acts on nothing but a website.
+    private static let storedHeaders = contentHeaders + ["x-amz-website-redirect-location"]
     /// The headers that SDKs move into the query of a presigned upload.
     private static let hoistedHeaders = contentHeaders.filter { $0 != "expires" } + ["content-md5"]
 
@@ -60,7 +62,7 @@ final class S3Call {
             guard !label.contains(UInt8(ascii: "/")) else { throw Self.invalidBucket }
             (bucket, name) = try Self.split(label + path)
             isVirtualHost = true
-        } else if path.count > 1 {
+        } else if path.contains(where: { $0 != UInt8(ascii: "/") }) {
             (bucket, name) = try Self.split(Array(path.dropFirst()))
         }
         if dropsLeadingSlashes { name = try objectKey(name) }
@@ -213,7 +215,7 @@ final class S3Call {
                 .metadataTooLarge, "an object's metadata can have \(Self.metadataLimit) bytes"
             )
         }
-        for name in Self.contentHeaders {
+        for name in Self.storedHeaders {
             guard var value = headers[name] else { continue }
             // This encoding describes the request, and is gone from the stored bytes.
             if name == "content-encoding", value.listItems.contains("aws-chunked") {
