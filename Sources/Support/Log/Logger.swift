@@ -19,12 +19,16 @@ public struct Logger: Sendable {
         public var level: Level
         /// The message, followed by its metadata.
         public var text: String
+        /// The same in its parts, for readers that word an entry in their own way.
+        package var message: String
+        package var metadata: Metadata = [:]
 
         /// Creates a log entry.
         public init(time: String, level: Level, text: String) {
             self.time = time
             self.level = level
             self.text = text
+            message = text
         }
     }
 
@@ -119,7 +123,12 @@ public struct Logger: Sendable {
         let time = Logger.localTime()
         var metadata = metadata.merging(more) { $1 }
         if repeated > 0 { metadata["repeated"] = "\(repeated)" }
-        listener?(Event(time: time, level: level, text: Logger.text(message, metadata)))
+        if let listener {
+            var event = Event(time: time, level: level, text: Logger.text(message, metadata))
+            event.message = message
+            event.metadata = metadata
+            listener(event)
+        }
         if isJSON {
             let time = Logger.universalTime()
             let object = Logger.object(at: time, level, message, metadata)
