@@ -85,7 +85,7 @@ struct DiskAdvice {
     }
 
     /// The groups of directories that are on one device.
-    private var sharing: [[DiskServers.Disk]] {
+    var sharing: [[DiskServers.Disk]] {
         Dictionary(grouping: disks.all.filter { $0.failure == nil }) { [$0.host, $0.own.device] }
             .values.filter { $0.count > 1 }.sorted { $0[0].url < $1[0].url }
     }
