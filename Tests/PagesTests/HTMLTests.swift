@@ -56,8 +56,44 @@ struct HTMLTests {
         let text = log.section.body.markup
         #expect(
             text.hasPrefix(
-                "<ol><li><time>2026-01-01 10:00:00</time> <span>event &lt;50&gt;</span></li>"))
+                "<ol><li><time>2026-01-01 10:00:00</time> <span>Event &lt;50&gt;.</span></li>"))
         #expect(
             text.contains("&lt;1&gt;") && !text.contains("&lt;0&gt;") && !text.contains("noise"))
+        #expect(text.contains("&lt;46&gt;.</span></li></ol><details><summary>45 earlier events<"))
+    }
+
+    @Test(
+        "Events are sentences",
+        arguments: [
+            ("bucket created", ["bucket": "photos"], "Bucket photos was created."),
+            (
+                "volume server connected", ["url": "a:1", "volumes": "3"],
+                "Volume server a:1 connected (volumes: 3)."
+            ),
+            (
+                "volume growth failed", ["error": "no room"],
+                "Volume growth failed (error: no room)."
+            ),
+            (
+                "the rule of a collection was changed",
+                ["collection": "a", "from": "", "to": "-ttl=1d"],
+                "The rule of collection a was changed (to: -ttl=1d)."
+            ),
+            ("data/1.dat is gone: start with -dir=b", [:], "data/1.dat is gone: start with -dir=b"),
+        ] as [(String, [String: String], String)])
+    func sentences(message: String, metadata: [String: String], sentence: String) {
+        let log = EventLog()
+        Logger(sink: { _ in }).heard(by: log.add).info(message, metadata: metadata)
+        #expect(log.section.body.markup.contains("<span>\(sentence)</span>"))
+    }
+
+    @Test("A folded section is open while its table is in use")
+    func folding() {
+        let section = Page.Section(id: "volumes", title: "Volumes", body: "")
+        for (used, isFolded) in [("b-sort", true), ("v-sort", false), ("v-q", false)] {
+            let address = TableQuery(prefixes: ["b-", "v-"]) { $0 == used ? "x" : nil }
+            let html = section.folded(if: true, unlessUsed: "v-", in: address).html
+            #expect(html.markup.contains("<details>") == isFolded)
+        }
     }
 }

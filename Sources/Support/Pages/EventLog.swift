@@ -1,5 +1,6 @@
 public import Log
 import Locks
+import Model
 
 /// A thread-safe buffer of the most recent log entries, shown on the status page.
 public final class EventLog: Sendable {
@@ -7,6 +8,8 @@ public final class EventLog: Sendable {
     static let limit = 50
     /// The maximum number of characters per entry.
     static let lineLimit = 500
+    /// The number of entries that are not folded away.
+    private static let shownLimit = 5
 
     private let state = Mutex<[Logger.Event]>([])
 
@@ -16,14 +19,14 @@ public final class EventLog: Sendable {
     /// Records `event`, unless its level is debug or trace.
     public func add(_ event: Logger.Event) {
         guard event.level >= .info else { return }
-        var event = event
-        var text = event.text.prefix(EventLog.lineLimit)
-        if text.endIndex < event.text.endIndex {
+        let sentence = EventSentence.text(of: event)
+        var text = sentence.prefix(EventLog.lineLimit)
+        if text.endIndex < sentence.endIndex {
             // Drop trailing hexadecimal digits. `CookieMask` would not recognize a truncated file
             // id, so the page would reveal part of the id's secret cookie.
             text.removeLast(text.suffix(24).reversed().prefix(while: \.isHexDigit).count)
         }
-        event.text = String(text)
+        let event = Logger.Event(time: event.time, level: event.level, text: String(text))
         state.withLock { events in
             if events.count == EventLog.limit { events.removeFirst() }
             events.append(event)
@@ -38,8 +41,17 @@ public final class EventLog: Sendable {
             return
                 "<li\(mark)><time>\(event.time.prefix(19))</time> <span>\(event.text)</span></li>"
         }
-        return Page.Section(
-            id: "events", title: "Recent events",
-            body: rows.isEmpty ? "<p>No recent events.</p>" : "<ol>\(rows)</ol>")
+        var body: HTML =
+            rows.isEmpty
+            ? "<p>No recent events.</p>" : "<ol>\(Array(rows.prefix(Self.shownLimit)))</ol>"
+        if case let earlier = Array(rows.dropFirst(Self.shownLimit)), !earlier.isEmpty {
+            let warnings = events.dropFirst(Self.shownLimit).count { $0.level >= .warning }
+            let remark = warnings > 0 ? ", with \(Quantity.count(warnings, "warning"))" : ""
+            body += """
+                <details><summary>\(Quantity.count(earlier.count, "earlier event"))\(remark)</summary>\
+                <ol>\(earlier)</ol></details>
+                """
+        }
+        return Page.Section(id: "events", title: "Recent events", body: body)
     }
 }

@@ -14,7 +14,10 @@ extension Page {
         header{justify-content:space-between;margin:.75rem 0 1.25rem}
         header,footer,.since,dt,label,output,thead,nav,small,#events time{color:var(--soft)}
         p,ul,ol,dl,dd{margin:0;padding:0}footer p{margin:.75rem 0}
-        h1{font-size:1.5rem;line-height:1.25;margin:0}h2{font-size:1.15rem;margin:2.5rem 0 .5rem}
+        h1{font-size:1.5rem;line-height:1.25;margin:0}h2{font-size:1.15rem;margin:1.75rem 0 .5rem}
+        summary{cursor:pointer;color:var(--soft);font-size:.925rem;padding:.3rem 0}
+        summary h2{display:inline;font-size:1rem;color:var(--text)}details[open]{margin-bottom:1rem}
+        #events{margin-bottom:1.25rem}#buckets .bar{max-width:8rem;margin-left:auto}
         a{color:var(--accent)}:focus-visible{outline:2px solid var(--accent);outline-offset:2px}
         .verdict{border-left:.375rem solid var(--accent);padding:.5rem 1rem;margin:.5rem 0}
         .attention{border-color:var(--warn)}.unreadable,.atRisk,.unwritable{border-color:var(--bad)}
@@ -63,7 +66,9 @@ extension Page {
         tbody th,tbody td,tbody .number{display:block;border:0;padding:0!important;text-align:left;white-space:normal}
         tbody th{grid-column:1/-1;font-weight:600}td:empty{display:none}
         td::before{content:attr(data-label);display:block;color:var(--soft);font-size:.8rem}
-        dl{grid-template-columns:1fr 1fr}}
+        #buckets tbody tr{grid-template-columns:repeat(3,minmax(0,1fr))}#buckets td:last-child{grid-column:1/-1}
+        #buckets td:last-child::before{display:inline;margin-right:.4rem}
+        dl{grid-template-columns:repeat(3,1fr);gap:.5rem 1rem}dd{font-size:1.1rem}}
         """
 
     /// The script that refreshes the page in place, and shows a banner if the server stops
@@ -75,6 +80,7 @@ extension Page {
             if (old.isEqualNode(now)) return;
             if (old.nodeName !== now.nodeName) return old.replaceWith(now);
             if (old.nodeType !== 1) return void (old.nodeValue = now.nodeValue);
+            if (old.open) now.open = true;
             for (const { name } of [...old.attributes]) if (!now.hasAttribute(name)) old.removeAttribute(name);
             for (const { name, value } of now.attributes)
               if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -97,6 +103,10 @@ extension Page {
               lost.hidden = false;
             }
           };
+          const unfold = () =>
+            document.querySelector("section:target > details:only-child")?.setAttribute("open", "");
+          addEventListener("hashchange", unfold);
+          addEventListener("load", unfold);
           setInterval(look, 5000);
           document.addEventListener("visibilitychange", look);
         })();

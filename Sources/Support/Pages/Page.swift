@@ -6,12 +6,33 @@ public struct Page: Sendable {
     public struct Section: Sendable {
         let id, title: String
         let body: HTML
+        /// Whether the reader has to open the section.
+        private(set) var isFolded = false
 
         /// Creates a section whose HTML anchor is `id`.
         public init(id: String, title: String, body: HTML) {
             self.id = id
             self.title = title
             self.body = body
+        }
+
+        /// Returns the section folded away, unless the reader has searched, sorted or paged the
+        /// table whose parameters have a prefix.
+        package func folded(if isMinor: Bool, unlessUsed prefix: String, in address: TableQuery)
+            -> Section
+        {
+            var section = self
+            section.isFolded =
+                isMinor && TableQuery.fields.allSatisfy { address[prefix + $0].isEmpty }
+            return section
+        }
+
+        var html: HTML {
+            let heading: HTML = #"<h2 id="\#(id)-title">\#(title)</h2>"#
+            let content: HTML =
+                isFolded
+                ? "<details><summary>\(heading)</summary>\(body)</details>" : "\(heading)\(body)"
+            return "<section id=\"\(id)\" aria-labelledby=\"\(id)-title\">\n\(content)</section>\n"
         }
     }
 
@@ -53,13 +74,7 @@ public struct Page: Sendable {
     /// The complete HTML document.
     public var html: HTML {
         let title = "\(count > 0 ? "(\(count)) " : "")\(name)"
-        let parts = sections.map { section -> HTML in
-            """
-            <section id="\(section.id)" aria-labelledby="\(section.id)-title">
-            <h2 id="\(section.id)-title">\(section.title)</h2>\(section.body)</section>
-
-            """
-        }
+        let parts = sections.map(\.html)
         let script: HTML = refreshes ? "<script>\(Page.script)</script>" : ""
         // Links send no referrer, because the address of a page may contain a file id.
         return """

@@ -46,6 +46,7 @@ public struct Table<Row> {
 
     /// The number of rows per page.
     public static var pageRows: Int { 100 }
+    private static var fewRows: Int { 10 }
 
     let id: String
     let prefix: String
@@ -156,7 +157,8 @@ public struct Table<Row> {
     }
 
     private func form(_ found: Int, of total: Int) -> HTML {
-        guard let hint, total > 0 else { return "" }
+        // A few rows need no search.
+        guard let hint, total > Self.fewRows || !search.isEmpty else { return "" }
         let names = [prefix + "q", prefix + "from"]
         let all = HTML.number(total)
         return """
