@@ -63,7 +63,8 @@ let package = Package(
             [
                 "Access", "AdminClient", "AdminDocuments", "Backup", "BucketMessages", "Buckets",
                 "Bytes", "CRuntime", "Cluster", "ClusterClient", "ClusterCommands",
-                "CommandSupport", "Flags", "Gateway", "HTTPClient", "HTTPServer", "Images", "LMDB",
+                "CommandSupport", "Console", "Flags", "Gateway", "HTTPClient", "HTTPServer",
+                "Images", "LMDB",
                 "Locks", "Log", "Master", "MasterAPI", "MasterClient", "Metrics", "Mirror", "Model",
                 "Needles", "PeerCalls", "Platform", "RPC", "Raft", "RaftLog", "RaftNode",
                 "ReplicaControl", "S3Client", "Security", "Sockets", "StorageCommands", "Volume",
@@ -102,8 +103,9 @@ let package = Package(
         cold(
             "Admin/BucketPages",
             [
-                "Access", "Allocation", "BucketMessages", "Bytes", "ClusterClient", "HTTPClient",
-                "HTTPServer", "Master", "Model", "Pages", "Platform",
+                "Access", "Allocation", "BucketMessages", "Bytes", "Cluster", "ClusterClient",
+                "HTTPClient", "HTTPServer", "Locks", "Master", "Model", "Pages", "Platform",
+                "ReplicaControl",
             ]),
         library(
             "Admin/VolumeAPI",
@@ -131,6 +133,10 @@ let package = Package(
                 "Pages", "PeerCalls", "Platform", "RPC", "ReplicaControl", "Replication", "Shards",
                 "Sockets", "WireMessages",
             ]),
+        cold("S3/Console", ["Bytes", "ConsoleFiles", "Digests", "HTTPServer"]),
+        .target(
+            name: "ConsoleFiles", path: "Sources/S3/ConsoleFiles", exclude: ["web"],
+            cSettings: [.headerSearchPath("web")]),
         confined(
             "S3/Gateway",
             [
@@ -322,6 +328,7 @@ let package = Package(
                 "HTTPServer", "Locks", "Log", "Model", "Needles", "Platform", "ReplicaControl",
                 "Replication", "Sockets", "TestSupport",
             ]),
+        tests("ConsoleTests", ["Bytes", "Console", "HTTPServer"]),
         tests("HTTPClientTests", ["Bytes", "HTTPClient", "HTTPServer", "Locks", "Log", "Sockets"]),
         tests("HTTPServerTests", ["Bytes", "HTTPServer", "Locks", "Log", "Platform", "Sockets"]),
         tests("ImagesTests", ["Bytes", "Images", "Locks", "Log", "Model", "TestSupport"]),
