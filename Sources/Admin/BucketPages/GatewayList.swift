@@ -30,6 +30,7 @@ package struct GatewayList {
         page.facts.append(("Gateways up", "\(rows.count { !$0.state.isGone }) of \(rows.count)"))
         page.sections.append(
             Page.Section(
-                id: "gateways", title: "S3 gateways", body: table.html(rows, of: rows.count)))
+                id: "gateways", title: "S3 gateways", body: table.html(rows, of: rows.count)
+            ).folded(if: !rows.contains(where: \.state.isGone), unlessUsed: "g-", in: address))
     }
 }

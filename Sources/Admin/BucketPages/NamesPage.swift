@@ -1,9 +1,5 @@
-import Access
 package import BucketMessages
-import Bytes
-import ClusterClient
 package import HTTPClient
-import HTTPServer
 package import Master
 package import Model
 package import Pages
@@ -49,8 +45,7 @@ package struct NamesPage {
         var failures: [String] = []
         for server in place.servers {
             do {
-                let reply = try await Self.send(
-                    request, to: server, core.policy.gatewayTokens, client)
+                let reply = try await request.send(to: server, core, client, timeout: Self.timeout)
                 page.refreshes = false
                 page.sections = [Page.Section(id: "names", title: "Names", body: html(reply))]
                 return
@@ -61,21 +56,6 @@ package struct NamesPage {
         throw BucketError(
             .unavailable,
             (["no server has listed volume \(place.volume)"] + failures).joined(separator: "; "))
-    }
-
-    private static func send(
-        _ request: HostRequest, to server: String, _ keys: TokenKeys, _ client: HTTPClient
-    ) async throws -> HostReply {
-        let response = try await client.send {
-            var message = ClientRequest(request, to: server, signedWith: keys)
-            message.timeout = timeout
-            return message
-        }
-        guard response.status != 200 else {
-            return try HostReply(body: response.body, for: request)
-        }
-        let text = String(decoding: response.body.readableBytesView.prefix(1024), as: UTF8.self)
-        throw BucketError(.unavailable, response.head.header(AccessControl.refusalHeader) ?? text)
     }
 
     /// Returns a name as text, which is quoted if it has characters that a page would not show.

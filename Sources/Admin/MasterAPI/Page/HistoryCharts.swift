@@ -32,17 +32,17 @@ enum HistoryCharts {
             traffic(["Requests/s", "Errors/min", "Latency, p99"], \.counts)
             + [chart("Free, raw", { Quantity.size(UInt64(min($0, 1e19))) }) { $0.freeBytes }]
         let s3Charts = traffic(["S3 requests/s", "S3 errors/min", "S3 latency, p99"], \.s3Counts)
-        let s3: HTML =
-            hasS3
-            ? #"<div class="charts">\#(s3Charts)</div><small>Requests to all S3 gateways.</small>"#
-            : ""
-        let body: HTML =
-            periods.isEmpty
-            ? "<p>The first figures appear in a few seconds.</p>"
-            : """
-            \(s3)<div class="charts">\(charts)</div><small>HTTP requests to all volume servers, with \
+        var body: HTML = """
+            <div class="charts">\(charts)</div><small>HTTP requests to all volume servers, with \
             replication, while this master has led. An error is a status of 500 or more.</small>
             """
+        if hasS3 {
+            body = """
+                <div class="charts">\(s3Charts)</div><details><summary>Requests to volume servers, and \
+                free space</summary>\(body)</details>
+                """
+        }
+        if periods.isEmpty { body = "<p>The first figures appear in a few seconds.</p>" }
         return Page.Section(id: "history", title: "Last 24 hours", body: body)
     }
 

@@ -16,6 +16,7 @@ struct PageRoutes {
     let client: HTTPClient
     /// The lookups of file ids that the status page has in flight.
     let fileChecks = FileChecks()
+    let objectCounts = ObjectCounts()
 
     func report(_ request: HTTPRequest, _ exchange: Exchange, showsCookies: Bool) {
         guard request.method == .get || request.method == .head else {
@@ -91,8 +92,9 @@ struct PageRoutes {
         case .bucketPage: return try await names(request)
         default:
             await MarkerSurvey(core).update()
+            await objectCounts.update(core, client)
             let peers = await survey.versions(core)
-            return StatusPage.html(core, address, peers)
+            return StatusPage.html(core, address, peers, objectCounts)
         }
     }
 }

@@ -44,7 +44,8 @@ enum StatusPage {
     }
 
     static func html(
-        _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions()
+        _ core: MasterCore, _ address: TableQuery, _ peers: PeerVersions = PeerVersions(),
+        _ counts: ObjectCounts = ObjectCounts()
     ) -> HTML {
         let view = ClusterView.of(core)
         let masters = MasterRow.rows(core, view.masters, peers)
@@ -56,59 +57,77 @@ enum StatusPage {
             ]
         }
         let own = Table<MasterRow>.masters(address).html(masters, of: masters.count)
-        page.sections.append(Page.Section(id: "masters", title: "Masters", body: own))
-        if let survey {
-            let leader = survey.leader
-            let summary = survey.summary
-            let topology = leader.view.topology
-            let volumes = VolumeTableRow.rows(topology)
-            describe(summary, volumes, topology, on: &page)
-            if let survival = survey.disks?.survival {
-                page.summary += "<p>Data survives \(survival).</p>"
+        let mastersSection = Page.Section(id: "masters", title: "Masters", body: own)
+        guard let survey else {
+            if let leader = view.masters.shownLeader {
+                page.verdict = "The leader is \(leader.http)"
+                let url = PublicURL(server: leader.http)?.url(path: "/") ?? ""
+                page.summary = """
+                    <p>This master is a follower. <a href="\(url)">The leader's page</a> lists volume \
+                    servers and volumes.</p>
+                    """
             }
-            for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
-            page.facts += BackupHealth(core).facts
-            page.summary += lookup(core)
-            if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
-                page.verdict = "All volumes are in SeaweedFS's shards"
-            }
-            if leader.health.isWarmingUp { page.verdict = "Checking replication" }
-            let health = BucketHealth(leader)
-            page.sections.insert(
-                HistoryCharts.section(leader.view.history, hasS3: health.isInUse), at: 0)
-            let disks = DiskRow.rows(leader, disconnected: summary.disconnected, peers)
-            page.sections += sections(disks, leader.health.absentServers, address, core.advertised)
-            if health.isInUse {
-                GatewayList(leader.view.gateways).add(to: &page, address)
-                let issues = health.found.flatMap { issue, buckets in
-                    buckets.map { ($0, issue.rawValue) }
-                }
-                BucketList(
-                    leader.view, health.buckets, issues: issues, withoutSpare: health.withoutSpare
-                )
-                .add(to: &page, address)
-            }
-            page.sections += sections(leader.view, volumes, address, core.advertised)
-            if case let jobs = leader.view.scheduler.jobs, !jobs.isEmpty {
-                let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
-                page.sections.append(Page.Section(id: "jobs", title: "Jobs", body: table))
-            }
-        } else if let leader = view.masters.shownLeader {
-            page.verdict = "The leader is \(leader.http)"
-            let url = PublicURL(server: leader.http)?.url(path: "/") ?? ""
-            page.summary = """
-                <p>This master is a follower. <a href="\(url)">The leader's page</a> lists volume \
-                servers and volumes.</p>
-                """
+            page.sections = [mastersSection, core.events.section]
+            return page.html
         }
-        page.sections.append(core.events.section)
+        let leader = survey.leader
+        let topology = leader.view.topology
+        let volumes = VolumeTableRow.rows(topology)
+        let health = BucketHealth(leader)
+        describe(survey.summary, volumes, topology, hasS3: health.isInUse, on: &page)
+        if let survival = survey.disks?.survival {
+            page.summary += "<p>Data survives \(survival).</p>"
+        }
+        for fact in MirrorHealth(leader.view)?.facts ?? [] { page.facts.append(fact) }
+        page.facts += BackupHealth(core).facts
+        if volumes.isEmpty, !leader.unconvertedVolumes.isEmpty {
+            page.verdict = "All volumes are in SeaweedFS's shards"
+        }
+        if leader.health.isWarmingUp { page.verdict = "Checking replication" }
+
+        let history = HistoryCharts.section(leader.view.history, hasS3: health.isInUse)
+        let disks = DiskRow.rows(leader, disconnected: survey.summary.disconnected, peers)
+        let servers = sections(disks, leader.health.absentServers, address, core.advertised)
+        let jobs = sections(leader.view.scheduler.jobs, address)
+        if health.isInUse {
+            // An operator of buckets seldom needs file ids, collections and volumes.
+            page.sections = [buckets(health, survey, counts, address)] + servers + [history] + jobs
+            page.sections.append(core.events.section)
+            GatewayList(leader.view.gateways).add(to: &page, address)
+            let areUp = masters.allSatisfy { $0.state == .up }
+            page.sections.append(mastersSection.folded(if: areUp, unlessUsed: "m-", in: address))
+            page.sections += sections(leader.view, volumes, address, core, areFolded: true)
+        } else {
+            page.summary += lookup(core)
+            page.sections = [history, mastersSection] + servers
+            page.sections += sections(leader.view, volumes, address, core, areFolded: false)
+            page.sections += jobs + [core.events.section]
+        }
         return page.html
+    }
+
+    private static func buckets(
+        _ health: BucketHealth, _ survey: LeaderSurvey, _ counts: ObjectCounts,
+        _ address: TableQuery
+    ) -> Page.Section {
+        let issues = health.found.flatMap { issue, buckets in buckets.map { ($0, issue.rawValue) } }
+        return BucketList(
+            survey.leader.view, health.buckets, counts, issues: issues,
+            withoutSpare: health.withoutSpare,
+            sharesDevices: survey.disks.map { !$0.sharing.isEmpty }
+        ).section(address)
+    }
+
+    private static func sections(_ jobs: [Job], _ address: TableQuery) -> [Page.Section] {
+        guard !jobs.isEmpty else { return [] }
+        let table = Table<Job>.jobs(address).html(jobs, of: jobs.count)
+        return [Page.Section(id: "jobs", title: "Jobs", body: table)]
     }
 
     /// Sets the page's headline and the cluster totals.
     private static func describe(
         _ summary: ClusterSummary, _ volumes: [VolumeTableRow], _ topology: Topology,
-        on page: inout Page
+        hasS3: Bool, on page: inout Page
     ) {
         var files = 0 as UInt64
         var bytes = 0 as UInt64
@@ -132,8 +151,10 @@ enum StatusPage {
         } else {
             page.verdict = "The cluster needs attention"
         }
+        page.facts.append(("Servers up", "\(summary.serversUp) of \(servers)"))
+        // An object consists of several files, whose number would contradict the list of buckets.
+        if !hasS3 { page.facts.append(("Files", HTML.number(files))) }
         page.facts += [
-            ("Servers up", "\(summary.serversUp) of \(servers)"), ("Files", HTML.number(files)),
             ("Stored", Quantity.size(bytes)), ("Garbage", Quantity.size(garbage)),
             ("Free, raw", Quantity.size(summary.freeBytes)),
         ]
@@ -179,24 +200,27 @@ enum StatusPage {
     }
 
     private static func sections(
-        _ view: LeaderView, _ rows: [VolumeTableRow], _ address: TableQuery, _ master: String
+        _ view: LeaderView, _ rows: [VolumeTableRow], _ address: TableQuery, _ core: MasterCore,
+        areFolded: Bool
     ) -> [Page.Section] {
         let topology = view.topology
         let collections = CollectionRow.rows(view, rows)
-        let volumes = Table<VolumeTableRow>.volumes(address, topology, master: master)
+        let volumes = Table<VolumeTableRow>.volumes(address, topology, master: core.advertised)
         let layouts = topology.shownLayouts
+        let found = volumes.html(topology.found(rows, by: volumes.search), of: rows.count)
         return [
             Page.Section(
                 id: "collections", title: "Collections",
                 body: Table<CollectionRow>.collections(address).html(
-                    collections, of: collections.count)),
+                    collections, of: collections.count)
+            ).folded(if: areFolded, unlessUsed: "u-", in: address),
             Page.Section(
-                id: "volumes", title: "Volumes",
-                body: volumes.html(
-                    topology.found(rows, by: volumes.search), of: rows.count)),
+                id: "volumes", title: "Volumes", body: areFolded ? "\(lookup(core))\(found)" : found
+            ).folded(if: areFolded, unlessUsed: "", in: address),
             Page.Section(
                 id: "layouts", title: "Volumes by setting",
-                body: Table<Layout>.layouts(address).html(layouts, of: layouts.count)),
+                body: Table<Layout>.layouts(address).html(layouts, of: layouts.count)
+            ).folded(if: areFolded, unlessUsed: "c-", in: address),
         ]
     }
 }
