@@ -17,6 +17,7 @@ import Sockets
 struct GatewayPart: Sendable {
     private let close: @Sendable () async -> Void
     private let server: HTTPServer
+    private let console: HTTPServer?
     private let reporter: StatusReporter
     private let tasks: [Task<Void, Never>]
     /// The line for the startup report.
@@ -45,16 +46,29 @@ struct GatewayPart: Sendable {
             link, cache, keys: try watch.loadKeys(keys), options: settings.options,
             images: images, transferBytes: settings.transferBytes, logger: logger)
         let meter = RequestMeter()
-        server = try await Self.listen(gateway, flags, process, context, tls: tls, meter: meter)
+        func listen(_ handler: any RequestHandler, _ port: Int, _ flag: String)
+            async throws(CommandFailure) -> HTTPServer
+        {
+            try await Self.listen(
+                handler, (port, flag), flags, process, context, tls: tls, meter: meter)
+        }
+        server = try await listen(gateway, flags.port, "port")
+        if let handler = flags.console.handler(gateway, scheme: tls.scheme, s3Port: server.port) {
+            console = try await listen(handler, flags.console.port, "console.port")
+        } else {
+            console = nil
+        }
 
         // Status names the gateway by the address at which its clients reach it, if that is known.
         let host =
             flags.bind.flatMap { HostPort.isUnspecified($0) ? nil : $0 } ?? process.address.host
         let address = PeerAddress(host: host, port: server.port).http
         let isOpened = flags.bind.map(HostPort.isUnspecified) ?? false
+        let consoleAddress = console.map { PeerAddress(host: host, port: $0.port).http }
         report =
             "weed: S3 is served at \(tls.scheme)://\(address)"
             + (isOpened ? ", and on all other addresses of this machine" : "")
+            + (consoleAddress.map { "; its console is at \(tls.scheme)://\($0)" } ?? "")
         let loop = context.loops.next()
         close = {
             await cache.awaitCleanups(in: link.on(loop))
@@ -87,7 +101,8 @@ struct GatewayPart: Sendable {
     }
 
     private static func listen(
-        _ gateway: S3Gateway, _ flags: GatewayFlags, _ process: ProcessSettings,
+        _ handler: any RequestHandler, _ port: (number: Int, flag: String), _ flags: GatewayFlags,
+        _ process: ProcessSettings,
         _ context: ServerProcess.Context, tls: TLSEndpoint, meter: RequestMeter
     ) async throws(CommandFailure) -> HTTPServer {
         let bind = flags.bind ?? process.bind
@@ -100,19 +115,21 @@ struct GatewayPart: Sendable {
         limits.continuesWithoutBody = true
         do {
             return try await HTTPServer.start(
-                host: bind, port: flags.port, loops: context.loops, limits: limits,
+                host: bind, port: port.number, loops: context.loops, limits: limits,
                 logger: context.logger, addsRequestIDs: true, tls: tls,
                 accessLog: context.accessLog,
-                proxies: process.proxies, meter: meter, handler: gateway)
+                proxies: process.proxies, meter: meter, handler: handler)
         } catch {
-            throw StartFailure.make(error, bind: bind, port: flags.port, flags.prefix + "port")
+            throw StartFailure.make(error, bind: bind, port: port.number, flags.prefix + port.flag)
         }
     }
 
     func stop() async {
         for task in tasks { task.cancel() }
         async let told: Void = reporter.reportStop()
+        async let closed: Void? = console?.shutdown(grace: .seconds(ServerProcess.graceSeconds))
         await server.shutdown(grace: .seconds(ServerProcess.graceSeconds))
+        await closed
         await told
         await close()
     }

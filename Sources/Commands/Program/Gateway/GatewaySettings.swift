@@ -20,6 +20,7 @@ struct GatewayFlags {
     let imageWorkers: Int?
     let transferMemoryMB: Int
     let sweepInterval, sweepWait: Period
+    let console: ConsoleFlags
 
     init(_ flags: FlagReader, prefix: String) {
         self.prefix = prefix
@@ -55,6 +56,7 @@ struct GatewayFlags {
             "Drop the slashes at the start of each object key and prefix, as MinIO does.")
         certificate = path("cert.file", "The certificate with which the S3 port speaks only HTTPS.")
         key = path("key.file", "The private key of that certificate.")
+        console = ConsoleFlags(flags, prefix: prefix)
         imageWorkers = ImageFlags.workers(
             flags, prefix: prefix, least: GatewaySettings.leastImageWorkers)
         transferMemoryMB = flags.value(
@@ -118,6 +120,7 @@ struct GatewaySettings: Sendable {
         transferBytes = UInt64(flags.transferMemoryMB) << 20
         buckets = try BucketSettings(sweepWait: flags.sweepWait, flag: flags.prefix + "sweepWait")
         _ = try Checked.port(flags.port, flags.prefix + "port")
+        try flags.console.check(beside: flags.port)
         guard (flags.certificate == nil) == (flags.key == nil) else {
             throw UsageError(
                 "-\(flags.prefix)cert.file and -\(flags.prefix)key.file are needed together")

@@ -40,6 +40,7 @@ struct ServerConfiguration: Sendable {
                 + (disks?.ports ?? volume.ports.named(prefix: "volume.")) + [
                     ("metricsPort", process.metrics.port),
                     ("s3.port", flags.gatewayFlags?.port ?? 0),
+                    ("s3.console.port", flags.gatewayFlags?.console.port ?? 0),
                 ])
     }
 
