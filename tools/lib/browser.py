@@ -15,8 +15,11 @@ TIMEOUT_SECONDS = 120
 class Browser:
     """One tab. `errors` collects script exceptions and violations of the Content Security Policy."""
 
-    def __init__(self, authority: Path | None = None, identity: Path | None = None) -> None:
-        """Trusts the CA in `authority`, and presents the certificate in `identity`, a PKCS #12 file with an empty password."""
+    def __init__(self, authority: Path | None = None, identity: Path | None = None, host: str = "") -> None:
+        """Trusts the CA in `authority`, and presents the certificate in `identity`, a PKCS #12 file with an empty password.
+
+        The name `host` leads to loopback, and then no other name is resolved.
+        """
         self.profile = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
         if authority:
             self.import_certificates(authority, identity)
@@ -25,6 +28,8 @@ class Browser:
         # Chromium's sandbox does not run as root, which the callers are inside their network namespace.
         flags = ["--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--no-proxy-server",
                  "--disable-background-networking", "--remote-debugging-pipe", f"--user-data-dir={self.profile.name}"]
+        if host:
+            flags.append(f"--host-resolver-rules=MAP {host} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
         with theirs:
             # Chromium reads commands from descriptor 3, and responds on descriptor 4.
             self.process = subprocess.Popen(["sh", "-c", 'exec chromium "$@" 3<&0 4<&0', "sh", *flags, "about:blank"],
