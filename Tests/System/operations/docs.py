@@ -244,6 +244,7 @@ class Quickstart(unittest.TestCase):
                 eventually(lambda: "Ctrl-C stops" in log.read_text() or script.poll() is not None, shell.logs)
                 lines = re.findall(r"^   ((?:AWS_|curl --aws-sigv4).*)", log.read_text(), re.MULTILINE)
                 self.assertEqual(len(lines), 3, shell.logs())
+                self.assertIn("the console: open http://127.0.0.1:9001/", log.read_text())
                 upload = next(line for line in lines if f"{client} --" in line)
                 pasted = f"export HOME=$PWD AWS_EC2_METADATA_DISABLED=true AWS_SESSION_TOKEN=other; {upload} && {lines[-1]} > back"
                 self.assertEqual(shell.start(pasted, "pasted.log").wait(TIMEOUT), 0, shell.logs())

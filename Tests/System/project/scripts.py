@@ -92,7 +92,7 @@ class Quickstart(Checkout):
         self.script("tools/build", "")
         self.script("first/curl", "exit 7")
         self.script(".build/debug/weed", '[[ $1 != scaffold ]] || exit 0; echo "debug $*" >&2; exit 3')
-        self.line = "server -dir=./data -ip=127.0.0.1 -a -s3 -s3.config=./data/s3.json\n"
+        self.line = "server -dir=./data -ip=127.0.0.1 -a -s3 -s3.console.port=9001 -s3.config=./data/s3.json\n"
 
     def test_it_starts_the_debug_build_unless_there_is_a_release_and_passes_on_the_exit_code(self):
         self.assertEqual(self.call("quickstart", "-a", code=3), f"debug {self.line}")
@@ -102,10 +102,10 @@ class Quickstart(Checkout):
             self.assertEqual(self.call("quickstart", *words, code=4), f"release {self.line}")
 
     def test_the_gateway_avoids_a_taken_port_and_follows_the_flags(self) -> None:
-        self.script("first/curl", "[[ $* == *:8333* ]] && exit 52; exit 7")
+        self.script("first/curl", "[[ $* == *:8333* || $* == *:9001* ]] && exit 52; exit 7")
         self.environment["HOME"] = "own"
-        for given, added in [("-s3=false", ""), ("-s3.config own.json", " -s3 -s3.port=8334"),
-                             ("-dir=~/a,b -s3.port=8333", " -s3 -s3.config=own/a/s3.json")]:
+        for given, added in [("-s3=false", ""), ("-s3.config own.json", " -s3 -s3.port=8334 -s3.console.port=9002"),
+                             ("-dir=~/a,b -s3.port=8333 -s3.console.port=0", " -s3 -s3.config=own/a/s3.json")]:
             self.assertEqual(self.call("quickstart", *given.split(), code=3), f"debug server -dir=./data -ip=127.0.0.1 {given}{added}\n")
 
     def test_it_leaves_another_server_at_its_ports_alone(self):
