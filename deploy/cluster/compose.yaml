@@ -81,6 +81,7 @@ services:
       test: [CMD, curl, -fsS, "http://127.0.0.1:8333/healthz"]
       interval: 5s
       start_period: 1m
+    # For the web console, add -console.port=9001 to the command, and "127.0.0.1:9001:9001" here.
     ports: ["127.0.0.1:8333:8333"]
     # This volume holds only the key file.
     volumes: ["s3:/data"]

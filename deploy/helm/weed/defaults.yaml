@@ -101,6 +101,9 @@ s3:
   secret: ""
   tlsSecret: ""
   domainName: ""
+  console:
+    enabled: false
+    endpoint: ""
   replicas: 2
   resources:
     requests: {cpu: 250m, memory: 1536Mi}

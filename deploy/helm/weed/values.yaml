@@ -168,6 +168,11 @@ s3:
   tlsSecret: ""
   # With s3.example, the host photos.s3.example names a bucket, and the Ingress serves *.s3.example too.
   domainName: ""
+  console:
+    # Serves the web console on port 9001 of the same Service.
+    enabled: false
+    # The S3 address in its shared links, such as https://s3.example. Default: port 8333 of the console's host.
+    endpoint: ""
   replicas: 2
   # A gateway's transfers take up to 1 GiB, or -transferMemoryMB in extraArgs, so a limit must be well above that.
   resources:

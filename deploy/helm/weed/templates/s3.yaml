@@ -13,6 +13,9 @@ spec:
   selector: {app: {{ $name }}}
   ports:
     - {name: http, port: 8333, appProtocol: http{{ if $own.tlsSecret }}s{{ end }}}
+    {{- if $own.console.enabled }}
+    - {name: console, port: 9001, appProtocol: http{{ if $own.tlsSecret }}s{{ end }}}
+    {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -77,6 +80,10 @@ spec:
             {{- end }}
             {{- with $own.domainName }}
             - -domainName={{ . }}
+            {{- end }}
+            {{- if $own.console.enabled }}
+            - -console.port=9001
+            - {{ print "-console.endpoint=" $own.console.endpoint | quote }}
             {{- end }}
             {{- with .Values.trustedProxies }}
             - {{ printf "-trustedProxies=%s" (join "," .) | quote }}
