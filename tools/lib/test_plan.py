@@ -119,7 +119,7 @@ def fit_build(suite: str, steps: list[Step], root: Path = ROOT) -> list[Step]:
 def quick() -> list[Step]:
     return [
         Step("setup", "tools/setup --quick", prepares=True),
-        Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python", ("setup",), Lane.SIDE),
+        Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python && tools/dev/lint-javascript", ("setup",), Lane.SIDE),
         Step("format", f"{TOOLCHAIN} if-tested tools/dev/tidy --format-only", ("setup",), Lane.SIDE),
         Step("runner", "Tests/System/project/runner.py", ("setup",), Lane.SIDE),
         Step("scripts", "Tests/System/project/scripts.py", ("setup",), Lane.SIDE),
@@ -186,6 +186,7 @@ def full() -> list[Step]:
             "s3-protocol": "Tests/System/s3/s3_protocol.py --only urls,forms,cors,public,refusals,checksums,expiry,images,client",
             "s3-applications": "Tests/System/s3/s3_applications.py --only acls,settings,tags,version2,origins,details,slashes,unknown,creators,nginx,caddy",
             "s3-clients": "Tests/System/s3/s3_clients.py --only aws,boto3,examples",
+            "s3-console": "Tests/System/s3/s3_console.py --only brief,origin",
             "s3-backup": "Tests/System/s3/s3_backup.py --only objects,lost,overwritten,halved,exported",
             "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,all_replicas,readiness,first_puts",
             "s3-disks": "Tests/System/s3/s3_disks.py --only refusals,processes,swaps,mirror,odd_disks,conversion,growth,late_master",
