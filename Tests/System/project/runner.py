@@ -24,7 +24,8 @@ LIBRARY = str(ROOT / "tools/lib")
 # These scripts build, generate, measure or serve users. Any other script in tools/ is a check.
 NO_CHECKS = {
     "bench-compare", "benchmark", "compact-volume", "count-instructions", "generate-docs", "generate-manifest", "generate-messages",
-    "inspect-index", "library-docs", "package", "publish", "quickstart", "run-weed", "screenshot", "test", "update-transcripts",
+    "inspect-index", "library-docs", "package", "publish", "quickstart", "run-weed", "screenshot", "screenshot-console", "test",
+    "update-transcripts",
 }
 PROGRAM = """
 import sys, pathlib, test_command
