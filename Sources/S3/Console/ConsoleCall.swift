@@ -18,13 +18,14 @@ struct ConsoleCall {
         "response-content-type": "application/octet-stream", "response-cache-control": "no-store",
     ]
     private static let disposition = "response-content-disposition"
-    /// The other parameters of a signed URL. Any further one could select a stored setting, whose
-    /// response ignores those above.
+    /// The other parameters of a signed URL.
+    ///
+    /// Any further one could select a stored setting, whose response ignores those above.
     private static let urlParameters: Set = [
         "X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders",
         "X-Amz-Signature", "width", "height", "mode", disposition,
     ]
-    /// Without `Origin`, no CORS rule applies. Cookies belong to the host's other ports.
+    /// Without `Origin`, no CORS rule applies, and cookies belong to the host's other ports.
     private static let droppedHeaders: Set = ["host", "origin", "cookie"]
 
     /// The request as the gateway gets it.
