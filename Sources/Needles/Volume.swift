@@ -119,6 +119,8 @@ public final class Volume: Sendable {
         var deleteLog: DeleteLog
         /// Whether ``deleteLog`` has changed without a new record since the last checkpoint.
         var hasRedatedDeletes = false
+        /// The mark that applies to the next record, or `nil` before the first change since opening.
+        var historyMark: HistoryMark?
         var replication: ReplicaPlacement { didSet { signal?.raise() } }
         var restrictions = WriteRestrictions() { didSet { signal?.raise() } }
         /// The latest append that the disk has failed.
@@ -174,6 +176,8 @@ public final class Volume: Sendable {
     public let collection: String
     /// What the volume holds, going by its collection's name alone; see ``bucket``.
     package let kind: CollectionKind
+    /// When a volume that keeps history was opened, in Unix nanoseconds; 0 for any other.
+    let openedAt: UInt64
     let paths: VolumePaths
     let environment: VolumeEnvironment
     let diskID: UInt32
@@ -217,6 +221,7 @@ public final class Volume: Sendable {
         id = paths.name.id
         collection = paths.name.collection
         kind = CollectionKind(collection)
+        openedAt = kind.keepsHistory ? environment.now() : 0
         self.paths = paths
         self.environment = environment
         self.diskID = diskID

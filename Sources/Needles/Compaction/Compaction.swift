@@ -92,14 +92,14 @@ struct CompactionCopier {
     var unusedKey: @Sendable () -> NeedleKey? = { nil }
 
     init(
-        source: DataFile, target: DataFile, index: NeedleIndex, pacer: Pacer,
+        source: DataFile, target: DataFile, index: NeedleIndex, kind: CollectionKind, pacer: Pacer,
         policy: BulkWriter.Policy?,
         summaries: @escaping @Sendable (NeedleKey) -> RecordSummary?,
         isOver: @escaping @Sendable () -> Bool
     ) {
         self.source = source
         self.target = target
-        builder = IndexBuilder(index: index, data: target, from: nil)
+        builder = IndexBuilder(index: index, data: target, kind: kind, from: nil)
         end = target.firstLocalRecord
         flushedEnd = end
         writer = BulkWriter(target.file, policy)
@@ -242,6 +242,17 @@ struct CompactionCopier {
         end = try builder.appendTerminator(at: end, time: time, from: builder.counts.maxKey)
         flushedEnd = end
         builder.counts.deletedBytes = garbage
+    }
+
+    /// Ends the compaction of a volume that keeps history, which begins anew after its last change.
+    mutating func markComplete(after lastAppend: UInt64) throws(NeedleError) {
+        try flush()
+        let record = try target.appendDelete(
+            of: HistoryMark.key, cookie: HistoryMark.complete.rawValue, at: end,
+            time: HistoryMark.time(after: max(lastAppend, builder.counts.lastAppend)))
+        try builder.apply(record)
+        end = record.end
+        flushedEnd = end
     }
 
     /// Notes that the record which is copied next is damaged.

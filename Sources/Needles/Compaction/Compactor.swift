@@ -199,7 +199,8 @@ struct Compactor: ~Copyable, Sendable {
         index: NeedleIndex, for volume: Volume
     ) -> CompactionCopier {
         var copier = CompactionCopier(
-            source: view ?? source, target: target, index: index, pacer: volume.makePacer(),
+            source: view ?? source, target: target, index: index, kind: volume.kind,
+            pacer: volume.makePacer(),
             policy: volume.environment.bypass?.bulkPolicy,
             summaries: { key in
                 guard volume.state.withLock({ $0.tally != nil }) else { return nil }
@@ -298,6 +299,7 @@ struct Compactor: ~Copyable, Sendable {
         let end = volume.state.withLock { $0.end }
         try catchUp(progress, to: end, for: volume)
         try progress.finishRebase(of: volume)
+        if volume.kind.keepsHistory { try progress.copier.markComplete(after: volume.lastAppend) }
         try disk { () throws(DiskError) in try target.data.file.sync() }
         var counts = progress.copier.builder.counts
         let old = volume.state.withLock { $0.counts }
@@ -343,6 +345,8 @@ struct Compactor: ~Copyable, Sendable {
             state.lastRecord = final.lastRecord
             state.counts = final.counts
             state.deleteLog = final.deleteLog
+            // The copy has none of the earlier marks, and needs none before a client's change.
+            state.historyMark = .witnessed
             state.isDirty = false
             state.isDamaged = false
             state.damage = damaged

@@ -11,6 +11,7 @@ struct VolumePaths: Sendable, Equatable {
     let indexDirectory: String
     let name: VolumeName
 
+    var kind: CollectionKind { CollectionKind(name.collection) }
     private var base: String { "\(directory)/\(name)" }
     var data: String { base + ".dat" }
     var info: String { base + ".vif" }

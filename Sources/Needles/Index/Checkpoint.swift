@@ -153,10 +153,12 @@ struct Counts: Equatable {
         key: NeedleKey, old: IndexEntry?, oldLength: UInt64, ownLength: UInt64, isDelete: Bool,
         appendedAt: UInt64
     ) {
-        maxKey = max(maxKey, key)
         // Ignore a corrupt, huge time: new append times must exceed `lastAppend`, and could
         // overflow.
         if appendedAt <= Counts.latestTime { lastAppend = max(lastAppend, appendedAt) }
+        // A mark is no garbage, since every compaction writes one again.
+        if isDelete, key == HistoryMark.key, old == nil { return }
+        maxKey = max(maxKey, key)
         if isDelete {
             deletedBytes += ownLength
         } else {

@@ -9,6 +9,7 @@ struct IndexBuilder {
     private(set) var pending = RecentMap()
     var counts: Counts
     var deleteLog: DeleteLog
+    private let logsOverwrites: Bool
     /// The digest of all live files, including those in `pending`.
     ///
     /// It is `nil` if the caller does not need a digest, or if a file's fingerprint is unknown.
@@ -23,7 +24,8 @@ struct IndexBuilder {
     /// Returns the block checksums that an earlier index has for a key.
     var knownBlockRow: @Sendable (NeedleKey) -> BlockRow? = { _ in nil }
 
-    init(index: NeedleIndex, data: DataFile, from checkpoint: Checkpoint?) {
+    init(index: NeedleIndex, data: DataFile, kind: CollectionKind, from checkpoint: Checkpoint?) {
+        logsOverwrites = kind.keepsHistory
         self.index = index
         self.data = data
         counts = checkpoint?.counts ?? Counts()
@@ -99,6 +101,10 @@ struct IndexBuilder {
                     bytes: data.length(size: old.size) + record.length,
                     at: record.appendedAt / 1_000_000_000, size: record.end)
             }
+        } else if logsOverwrites, let old, !old.isDeleted {
+            deleteLog.add(
+                bytes: data.length(size: old.size), at: record.appendedAt / 1_000_000_000,
+                size: record.end)
         }
         try put(key, new, replacing: old)
     }

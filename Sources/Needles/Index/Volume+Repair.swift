@@ -34,7 +34,7 @@ extension Volume {
         let index = try NeedleIndex(volume: id, path: paths.index(number))
         var recovery = Recovery(
             paths: paths, disk: environment.disk, logger: environment.logger)
-        var builder = IndexBuilder(index: index, data: current.data, from: nil)
+        var builder = IndexBuilder(index: index, data: current.data, kind: kind, from: nil)
         var walk = try recovery.walkWholeFile(to: end, into: &builder)
         let tail = end - min(walk.end, end)
         _ = try recovery.salvage(current.index, &walk, into: &builder)

@@ -74,7 +74,7 @@ package struct OfflineReindex {
             index.close()
             for stale in report.isRebuilt ? generations : [number] { paths.removeIndex(stale) }
         }
-        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var builder = IndexBuilder(index: index, data: data, kind: recovery.paths.kind, from: nil)
         var walk = try recovery.walkWholeFile(to: length, old: old?.index, into: &builder)
         let unknown = try recover(from: old, &walk, &builder)
         report.damages = walk.damages

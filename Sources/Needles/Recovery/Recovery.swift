@@ -176,7 +176,8 @@ struct Recovery {
         if isWritable, checkpoint.watermark < length {
             UnwrittenPages.rewrite(in: generation.data, from: checkpoint.watermark)
         }
-        var builder = IndexBuilder(index: generation.index, data: generation.data, from: checkpoint)
+        var builder = IndexBuilder(
+            index: generation.index, data: generation.data, kind: paths.kind, from: checkpoint)
         builder.digest = try? generation.index.volumeDigest()
         let cursor = try RecordCursor(
             generation.data, to: length, indexedTo: checkpoint, paths, on: disk)
@@ -277,7 +278,7 @@ struct Recovery {
         }
         for old in generations where old != outdated?.number { paths.removeIndex(old) }
         var index = try NeedleIndex(volume: volume, path: paths.index(number))
-        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
         var walk: Walk
         var isWholeFile = false
         if let legacy, let end = try adopt(legacy, data, length, into: &builder) {
@@ -293,7 +294,7 @@ struct Recovery {
                 paths.removeIndex(number)
                 index = try NeedleIndex(volume: volume, path: paths.index(number))
             }
-            builder = IndexBuilder(index: index, data: data, from: nil)
+            builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
             if isWritable { UnwrittenPages.rewrite(in: data, from: 0) }
             walk = try walkWholeFile(to: length, into: &builder)
             if walk.end == data.baseSize {

@@ -50,7 +50,7 @@ package final class VolumeImage: Sendable {
         let scratch = try ScratchDirectory()
         defer { withExtendedLifetime(scratch) {} }
         let index = try NeedleIndex(volume: volume, path: scratch.path + "/index")
-        var builder = IndexBuilder(index: index, data: data, from: nil)
+        var builder = IndexBuilder(index: index, data: data, kind: .files, from: nil)
         let found = try VolumeImage.scan(to: end, into: &builder, progress)
         damaged = found.damaged
         gaps = found.gaps

@@ -105,7 +105,8 @@ struct CopyCheck {
             builder = prefix.builder
             builder.data = data
         } else {
-            builder = IndexBuilder(index: try CopyCheck.makeIndex(paths), data: data, from: nil)
+            builder = IndexBuilder(
+                index: try CopyCheck.makeIndex(paths), data: data, kind: paths.kind, from: nil)
         }
         var scan = try CopyScan(
             view.map(data.view) ?? data, length: length, rows: rows, indexed: origin.indexedLength)

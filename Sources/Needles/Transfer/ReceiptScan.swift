@@ -14,7 +14,7 @@ struct IntactPrefix: Sendable {
         guard let data = try? DataFile(volume: paths.name.id, opening: file),
             let index = try? CopyCheck.makeIndex(paths)
         else { return nil }
-        builder = IndexBuilder(index: index, data: data, from: nil)
+        builder = IndexBuilder(index: index, data: data, kind: paths.kind, from: nil)
         cursor = RecordCursor(data, to: end)
         while !cursor.isAtEnd {
             guard case .record(let record)? = try? cursor.next(), record.doubt == nil,

@@ -9,7 +9,11 @@ extension CommitBatch {
     private static let keptTimeLead: UInt64 = 3_600_000_000_000
 
     /// Stages changes from another replica, skipping the cookie and read-only checks.
-    mutating func stage(reconciled changes: ArraySlice<ReconciledChange>) throws(NeedleError) {
+    ///
+    /// Changes that `areRepairs` store a version again, and so leave no gap in the volume's history.
+    mutating func stage(reconciled changes: ArraySlice<ReconciledChange>, areRepairs: Bool = false)
+        throws(NeedleError)
+    {
         // This is the offset at which the last record for a lost file ends.
         var lostEnd: UInt64?
         for change in changes {
@@ -23,16 +27,19 @@ extension CommitBatch {
                     key: key, cookie: cookie, content: content,
                     checksum: content.checksum ?? content.body.checksum, forceSync: false,
                     condition: nil, completion: { _ in })
+                if !areRepairs { try markHistory(.copied) }
                 let kept = keptTime(appendTime, of: content)
                 _ = try append(write, replacing: old?.entry, time: kept)
                 needsCheckpoint = needsCheckpoint || kept != nil
             case .delete(let key):
                 guard let old, !old.entry.isDeleted else { continue }
+                if !areRepairs { try markHistory(.copied) }
                 try appendDelete(key, cookie: oldCookie, of: old.entry)
             case .repeatedDelete(let key):
                 guard old?.entry.isDeleted == true else { continue }
                 try appendDelete(key, cookie: oldCookie, of: nil)
             case .lost(let key, let fingerprint):
+                if !areRepairs { try markHistory(.copied) }
                 try appendLost(key, cookie: oldCookie, fingerprint, replacing: old?.entry)
                 lostEnd = position
             }

@@ -60,8 +60,10 @@ struct CommitBatch: ~Copyable {
     private var lifetimes: [(offset: UInt64, lifetime: Lifetime?)] = []
     /// The clock reading for the change that is being staged.
     private var clock: UInt64 = 0
-    /// The bytes of the files that the batch deletes, and of their tombstones.
+    /// The bytes that the batch adds to the ``DeleteLog``.
     private var deletedBytes: UInt64 = 0
+    /// The last mark that the batch has appended for the records that follow.
+    private var historyMark: HistoryMark?
     private var mustSync: Bool
     private var mustSyncEarlierWrites = false
     private(set) var failure: NeedleError?
@@ -164,6 +166,7 @@ struct CommitBatch: ~Copyable {
                 return
             }
         }
+        try markHistory(.witnessed)
         let size = try append(write, replacing: old?.entry)
         mustSync = mustSync || write.forceSync
         let receipt = WriteReceipt(
@@ -213,6 +216,9 @@ struct CommitBatch: ~Copyable {
         count(write.key, old, offset, data.length(size: size), isDelete: false, time)
         let lifetime = lifetimes.last.flatMap { $0.offset == offset ? $0.lifetime : nil }
         counts.ages.add(write.key, lifetime, bytes: data.length(size: size), appendedAt: time)
+        if let old, !old.isDeleted, volume.kind.keepsHistory {
+            deletedBytes += data.length(size: old.size)
+        }
         var fingerprint: UInt64 = 0
         if tally != nil {
             fingerprint = Volume.fingerprint(
@@ -319,8 +325,36 @@ struct CommitBatch: ~Copyable {
         {
             size = needle.recordSize
         }
+        try markHistory(.witnessed)
         try appendDelete(delete.key, cookie: delete.cookie, of: old.entry)
         pending.append(.delete(delete, size))
+    }
+
+    /// Says where the next records come from, if the volume keeps history and that has changed.
+    mutating func markHistory(_ origin: HistoryMark) throws(NeedleError) {
+        guard volume.kind.keepsHistory else { return }
+        let now = volume.environment.now()
+        let mark = counts.lastAppend > now + Record.toleratedLead ? .misdated : origin
+        let last = historyMark ?? volume.state.withLock { $0.historyMark }
+        guard last != mark else { return }
+        // The mark is dated like the record before it, where a gap in the history begins or ends.
+        if mark == .copied || position > data.superBlock.firstRecord { try append(mark, at: 0) }
+        // Release 0.6 compacts without a mark, and then only the opening proves the file complete.
+        if last == nil, data.superBlock.revision > 0 {
+            try append(.complete, at: min(volume.openedAt, now))
+        }
+        historyMark = mark
+    }
+
+    private mutating func append(_ mark: HistoryMark, at earliest: UInt64) throws(NeedleError) {
+        let time = max(earliest, HistoryMark.time(after: counts.lastAppend))
+        let offset = position
+        let length = data.length(size: 0)
+        try checkRoom(offset, length)
+        Record.encodeDelete(
+            key: HistoryMark.key, cookie: mark.rawValue, version: data.version, now: time,
+            into: &buffer)
+        count(HistoryMark.key, nil, offset, length, isDelete: true, time)
     }
 
     /// Appends a tombstone and, if the key has a `live` index entry, marks that entry as deleted.
@@ -541,7 +575,7 @@ struct CommitBatch: ~Copyable {
         let end = position
         let isDirty = !mustSync
         let (isDamageChanged, isDigestLost) = volume.state.withLock {
-            [staged, lastRecord, counts, tally, lost, deletedBytes, clock] state in
+            [staged, lastRecord, counts, tally, lost, deletedBytes, clock, historyMark] state in
             staged.forEach { state.recent.set($0, $1.entry) }
             let isDamageChanged = state.updateDamage(after: staged, lost: lost)
             state.end = end
@@ -556,6 +590,7 @@ struct CommitBatch: ~Copyable {
                 // An append time can lie in the future, so the log takes the clock's.
                 state.deleteLog.add(bytes: deletedBytes, at: clock / 1_000_000_000, size: end)
             }
+            if let historyMark { state.historyMark = historyMark }
             state.isDirty = state.isDirty || isDirty
             // Do not overwrite a tally that was reset concurrently.
             guard state.tally?.countedThrough != nil else { return (isDamageChanged, false) }

@@ -58,10 +58,15 @@ extension Volume {
         var position = offset
         var states: [NeedleKey: KeyState] = [:]
         for _ in 0..<limit where position < end {
+            guard let header = try? reader.header(at: position) else { return nil }
+            if kind.keepsHistory, header.id == HistoryMark.key, header.size == 0 {
+                position += data.length(size: 0)
+                continue
+            }
             // The index points to a file's newest record, so a live entry before `position`
             // contradicts the header. A deleted entry keeps the offset of the file that was
             // deleted.
-            guard let header = try? reader.header(at: position), header.isPlausible,
+            guard header.isPlausible,
                 let entry = try summarizedEntry(header.id),
                 entry.isDeleted || entry.offset >= position,
                 let state = KeyState(header.id, entry)

@@ -105,7 +105,9 @@ extension Volume {
             environment.space.makeRoom(for: 0)
             try prepareForChange()
             var batch = CommitBatch(volume: self)
-            let staged = Result { () throws(NeedleError) in try batch.stage(reconciled: changes) }
+            let staged = Result { () throws(NeedleError) in
+                try batch.stage(reconciled: changes, areRepairs: areRepairs)
+            }
             if areRepairs { batch.keepLastWrite() }
             batch.finish()
             environment.space.spend(changes.reduce(0) { $0 + UInt64($1.bytes) })

@@ -88,6 +88,14 @@ package enum CollectionKind: Sendable, Equatable {
         }
     }
 
+    /// Whether an overwritten file can be brought back, so that it counts as deleted; see `HistoryMark`.
+    package var keepsHistory: Bool {
+        switch self {
+        case .files, .bucketData: false
+        case .bucketNames: true
+        }
+    }
+
     // MARK: Keys
 
     /// Whether keys are hashes, which anybody can compute, and which say nothing about a file's age.

@@ -1,8 +1,8 @@
 /// When the deleted files that a replica still stores were deleted, and how many bytes they take.
 ///
 /// Consecutive deletes share a group, which has the time of the last. A delete can therefore seem
-/// more recent than it is, but never older. Overwritten and expired files are not listed, because
-/// they cannot be undeleted.
+/// more recent than it is, but never older. Expired files are not listed, because they cannot be
+/// undeleted. Nor are overwritten ones, except in a bucket's names, which can be rewound.
 package struct DeleteLog: Sendable, Hashable {
     package struct Group: Sendable, Hashable {
         /// The Unix second of the group's last delete.
