@@ -27,6 +27,12 @@ package struct HostRequest: Sendable {
         case listFiles(from: NeedleKey)
         /// Returns those of the keys that have no live file, or one that is known to be damaged.
         case findMissing([NeedleKey])
+        /// Returns those of the keys that have no file, not even a deleted one.
+        case findDropped([NeedleKey])
+        /// Reads past changes; the reply's bytes are a ``HistoryPage``.
+        case scanHistory(HistoryQuery)
+        /// Reads the records at the offsets that a history has named, in that history's file.
+        case readVersions(at: [UInt64], file: UInt64)
 
         /// Whether a second delivery is harmless; a second change would be taken for refused.
         package var isRepeatable: Bool {
@@ -36,9 +42,18 @@ package struct HostRequest: Sendable {
 
         package var isForNames: Bool {
             switch self {
-            case .read, .readOlder, .change, .scan, .scanDeleted, .scanDamaged, .discard, .list:
+            case .read, .readOlder, .change, .scan, .scanDeleted, .scanDamaged, .discard, .list,
+                .scanHistory, .readVersions:
                 true
-            case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing: false
+            case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing, .findDropped: false
+            }
+        }
+
+        /// Whether the response consists of ``HostReply/bytes`` alone.
+        fileprivate var returnsBytes: Bool {
+            switch self {
+            case .readFile, .scanHistory: true
+            default: false
             }
         }
     }
@@ -84,6 +99,9 @@ extension HostRequest: FieldCodable {
         case scanDeleted = 11
         case scanDamaged = 12
         case discard = 13
+        case findDropped = 14
+        case scanHistory = 15
+        case readVersions = 16
     }
 
     package func encode(to buffer: inout ByteBuffer) {
@@ -118,6 +136,11 @@ extension HostRequest: FieldCodable {
             buffer.put(cookie.map { UInt64($0) })
         case .listFiles(let key): begin(.listFiles, key)
         case .findMissing(let keys): begin(.findMissing, keys)
+        case .findDropped(let keys): begin(.findDropped, keys)
+        case .scanHistory(let query): begin(.scanHistory, query)
+        case .readVersions(let offsets, let file):
+            begin(.readVersions, offsets)
+            buffer.put(file)
         case .readOlder(let key, let seconds):
             begin(.readOlder, key)
             buffer.writeInteger(seconds)
@@ -154,6 +177,9 @@ extension HostRequest: FieldCodable {
                 buffer.take(), prefix: buffer.bytes(), since: buffer.take())
         case .scanDamaged: operation = try .scanDamaged(buffer.take())
         case .discard: operation = try .discard(buffer.take())
+        case .findDropped: operation = try .findDropped(buffer.take())
+        case .scanHistory: operation = try .scanHistory(buffer.take())
+        case .readVersions: operation = try .readVersions(at: buffer.take(), file: buffer.take())
         }
     }
 }
@@ -197,11 +223,11 @@ package struct HostReply: Sendable, FieldCodable {
 
     /// Returns the body of the response; a file's bytes are sent as they are, which saves a copy.
     package func body(for request: HostRequest) -> ByteBuffer {
-        if case .readFile = request.operation { bytes } else { encoded }
+        request.operation.returnsBytes ? bytes : encoded
     }
 
     package init(body: ByteBuffer, for request: HostRequest) throws(BucketError) {
-        if case .readFile = request.operation {
+        if request.operation.returnsBytes {
             self.init()
             bytes = body
         } else {

@@ -24,7 +24,7 @@ package struct LeaderRequest: Sendable {
         case locate
         /// Lists a bucket's data volumes, unless its state rules out a sweep.
         case survey
-        /// Lists a bucket's data volumes, whatever their state.
+        /// Lists a bucket's data volumes, whatever their state, with the room for its uploads.
         case describe
     }
 
@@ -76,6 +76,18 @@ package struct LeaderRequest: Sendable {
 
 /// The response to a ``LeaderRequest``, in which only the fields of its action are filled.
 package struct LeaderReply: Sendable, Codable {
+    /// An estimate of the bytes that a bucket can still take.
+    package struct Room: Sendable, Codable {
+        package let usable: UInt64
+        /// The bytes after which vacuums no longer wait for a delete to be undone; 0 if that is so already.
+        package let beforeFilling: UInt64
+
+        package init(usable: UInt64, beforeFilling: UInt64) {
+            self.usable = usable
+            self.beforeFilling = beforeFilling
+        }
+    }
+
     package var failure: BucketError?
     package var volume: VolumeID
     /// The servers of the volume, in the same order for all gateways.
@@ -84,6 +96,8 @@ package struct LeaderReply: Sendable, Codable {
     package var cookie: UInt32 = 0
     package var buckets: [String] = []
     package var dataVolumes: [VolumeID] = []
+    /// Leaders of release 0.6 lack this.
+    package var room: Room?
     /// The response to a ``GatewayReport``, which leaders of release 0.6 lack.
     package var gateway: GatewayReport.Reply?
 

@@ -72,6 +72,16 @@ extension NameRecord: FieldCodable {
         extents = try buffer.take()
         replaced = try buffer.take()
     }
+
+    /// Returns the name in an encoded record, without decoding the rest.
+    package static func name(in encoded: ByteBuffer) -> ByteBufferView? {
+        // The format, the kind, the tag and the time precede the name.
+        let start = encoded.readerIndex + 18
+        guard encoded.getInteger(at: encoded.readerIndex) == format,
+            let length = encoded.getInteger(at: start, as: UInt16.self)
+        else { return nil }
+        return encoded.getSlice(at: start + 2, length: Int(length))?.readableBytesView
+    }
 }
 
 /// A range of an object's bytes, in files (*chunks*) with consecutive keys and one cookie.

@@ -114,8 +114,26 @@ package final class BucketHost: Sendable {
                 let damaged = Set(volume.damagedKeys)
                 return try keys.filter { try damaged.contains($0) || !volume.isLive($0) }
             }
+        case .findDropped(let keys):
+            reply.keys = try await environment.run(in: volume) {
+                try keys.filter { try !volume.isKnown($0) }
+            }
+        case .scanHistory(let query):
+            reply.bytes = try await environment.run(in: volume) {
+                [history = try history(of: volume), environment] in
+                try history.page(query, now: environment.wallClock).encoded
+            }
+        case .readVersions(let offsets, let file):
+            return try await environment.run(in: volume) { [history = try history(of: volume)] in
+                try history.versions(at: offsets, of: file)
+            }
         }
         return reply
+    }
+
+    private func history(of volume: Volume) throws -> HistoryScan {
+        guard let status = replicas.status(of: volume) else { throw NeedleError.closed(volume.id) }
+        return HistoryScan(volume: volume, openID: status.openID)
     }
 
     private func apply(_ change: BucketChange, to volume: Volume, _ submit: Submit) async throws {

@@ -139,16 +139,6 @@ package struct BucketRepair: Sendable {
         return open.count
     }
 
-    /// Returns the bucket's data volumes.
-    ///
-    /// The caller reads its records first, so that a volume which is created meanwhile cannot seem lost.
-    private func dataVolumes() async throws -> Set<VolumeID> {
-        Set(
-            try await bucket.environment.askPatiently(
-                LeaderRequest(.describe, bucket.name, volume: bucket.id)
-            ).dataVolumes)
-    }
-
     /// Returns the records that have a chunk which is deleted, absent or known to be damaged.
     private func lackingData(_ records: [NameRecord]) async throws -> [NameRecord] {
         var wanted: [VolumeID: [NeedleKey]] = [:]
@@ -156,7 +146,7 @@ package struct BucketRepair: Sendable {
             wanted[extent.first.volume, default: []] += extent.keys
         }
         var missing: [VolumeID: Set<NeedleKey>] = [:]
-        for volume in try await dataVolumes().intersection(wanted.keys).sorted() {
+        for volume in try await bucket.dataVolumes().intersection(wanted.keys).sorted() {
             for batch in (wanted[volume] ?? []).sorted().batches(of: Self.keysPerRequest) {
                 missing[volume, default: []].formUnion(
                     try await bucket.call(.findMissing(Array(batch)), data: volume).keys)
@@ -177,7 +167,7 @@ package struct BucketRepair: Sendable {
         _ records: [(record: NameRecord, current: NameRecord?)], removesLost: Bool = false
     ) async throws {
         guard !records.isEmpty else { return }
-        let volumes = try await dataVolumes()
+        let volumes = try await bucket.dataVolumes()
         for batch in records.batches(of: Self.window) {
             try await withThrowingTaskGroup { group in
                 for (record, current) in batch {
@@ -232,5 +222,16 @@ package struct BucketRepair: Sendable {
         } catch let error as BucketError where error.kind == .failed {
             return false
         }
+    }
+}
+
+extension BucketHandle {
+    /// Returns the bucket's data volumes.
+    ///
+    /// The caller reads its records first, so that a volume which is created meanwhile cannot seem lost.
+    func dataVolumes() async throws -> Set<VolumeID> {
+        Set(
+            try await environment.askPatiently(LeaderRequest(.describe, name, volume: id))
+                .dataVolumes)
     }
 }

@@ -53,14 +53,29 @@ struct ChunkWriter {
         assert(new.size == old.size, "a rewritten object has all its bytes")
         // The tag tells a mirror that this change is a repair, and not a client's.
         if current != nil, let tag = new.repairTag { new.tag = tag }
-        let isInstalled = try await bucket.records.swap(
-            RecordKey.object(old.name), from: current, to: new)
-        bucket.free(isInstalled ? current?.extents ?? [] : new.extents)
-        return isInstalled
+        return try await install(new, replacing: current, in: bucket)
+    }
+
+    /// Has an object's record replace exactly `current`, and deletes the chunks that only the loser has.
+    static func install(_ new: NameRecord, replacing current: NameRecord?, in bucket: BucketHandle)
+        async throws -> Bool
+    {
+        let present = current?.extents ?? []
+        do {
+            if try await bucket.records.swap(RecordKey.object(new.name), from: current, to: new) {
+                bucket.free(present, except: new.extents)
+                return true
+            }
+        } catch {
+            if !BucketError.mayHaveChangedName(error) { bucket.free(new.extents, except: present) }
+            throw error
+        }
+        bucket.free(new.extents, except: present)
+        return false
     }
 
     /// Copies an object part by part, so that a get by part number still finds the same bytes.
-    private static func copyChunks(
+    static func copyChunks(
         of record: NameRecord, from saved: SavedChunks?, in bucket: BucketHandle
     ) async throws -> [Extent] {
         let parts = Dictionary(grouping: record.extents, by: \.part).sorted { $0.key < $1.key }
