@@ -61,7 +61,15 @@ struct BucketRequests {
             return LeaderReply()
         case (.assign, let bucket?): return try await assign(request, in: bucket)
         case (.describe, let bucket?):
-            return try read { try $0.describe(bucket, names: request.volume) }
+            let layout = core.layout(for: dataLayout(of: bucket))
+            return try read { directory in
+                var reply = try directory.describe(bucket, names: request.volume)
+                let room = UndoRoom(
+                    copies: layout.replication.copies, diskType: layout.diskType, directory.topology
+                )
+                reply.room = .init(usable: room.usable, beforeFilling: room.beforeFilling)
+                return reply
+            }
         case (.survey, let bucket?):
             let view = try core.requireLeader()
             return try BucketDirectory(

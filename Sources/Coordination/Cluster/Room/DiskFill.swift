@@ -11,7 +11,7 @@ struct DiskFill {
 
     let directories: [DirectoryID]
     /// The bytes that volumes take, and the free bytes that they may still take.
-    private let used, usable: Double
+    let used, usable: Double
 
     /// Returns one value for each file system on which a server has directories of this type in
     /// service.
@@ -49,7 +49,8 @@ struct DiskFill {
         }
     }
 
-    var isFilling: Bool { used > Self.high * (used + usable) }
+    var isFilling: Bool { bytesAboveHigh > 0 }
+    var bytesAboveHigh: Double { used - Self.high * (used + usable) }
 
     /// The bytes that have to leave a filling disk.
     var excess: Double { used - Self.low * (used + usable) }
