@@ -14,7 +14,7 @@ import Testing
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
         "completion fish", "mirror run", "mirror status", "tier list", "s3", "config s3",
-        "bucket list",
+        "bucket list", "bucket history",
     ]
 
     private let cluster: AdminCluster
@@ -173,6 +173,7 @@ import Testing
             try preview("bucket \(command)", "pics", says: "no bucket pics", code: 1)
         }
         try preview("bucket undelete", "-within=1h pics", says: "no bucket pics", code: 1)
+        try preview("bucket rewind", "-within=1h pics", says: "no bucket pics", code: 1)
         try preview("bucket create", "pics", says: "would be created")
         // Tests/System/s3/s3_disks.py has the dry run that needs a dead disk.
         try preview("volume degrade", "", says: "only for a server with -eachDisk", code: 1)

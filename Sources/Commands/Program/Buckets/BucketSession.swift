@@ -18,6 +18,7 @@ struct BucketSession: BucketAccess {
         commands: [
             BucketListCommand.command, BucketLifeCommand.create, BucketLifeCommand.delete,
             BucketRepairCommand.check, BucketRepairCommand.undelete, SweepCommand.command,
+            BucketRewindCommand.command, BucketHistoryCommand.command,
         ])
 
     let link: ClusterLink.OnLoop
