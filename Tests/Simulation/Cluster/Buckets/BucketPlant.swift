@@ -49,14 +49,23 @@ enum BucketPlant: CaseIterable, Sendable {
     case needlessReduction
     /// Heartbeats hide the records of a names volume.
     case namesLookEmpty
+    /// A rewind believes a member that was behind at its time.
+    case rewindAcrossGap
+    /// A rewind takes a vacuumed volume for a whole history.
+    case rewindAcrossVacuum
+    /// A rewind asks only the first member, which has missed a name without a trace.
+    case rewindByOneMember
+    /// A rewind replaces whatever record a name has by then.
+    case unconditionalRewind
 
     /// The invariant of buckets that must notice the bug.
     var invariant: Int {
         switch self {
         case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
         case .reducedForGood, .needlessReduction: 11
-        case .unknownAsDeleted, .noSeal: 2
         case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
+        case .unknownAsDeleted, .noSeal, .unconditionalRewind: 2
+        case .rewindAcrossGap, .rewindAcrossVacuum, .rewindByOneMember: 12
         case .noDeletion: 6
         default: 5
         }
@@ -68,6 +77,7 @@ final class BucketPlanter {
     private let plant: BucketPlant
     private var hasWaited = false
     private var seal: NameRecord?
+    private var firstFile: UInt64?
 
     init(_ plant: BucketPlant) { self.plant = plant }
 
@@ -106,6 +116,14 @@ final class BucketPlanter {
             reply.keys += parts.keys
             reply.records += parts.records
             return reply
+        case (.rewindAcrossGap, .scanHistory), (.rewindAcrossVacuum, .scanHistory),
+            (.rewindByOneMember, .scanHistory):
+            reply.bytes = try alter(HistoryPage(decoding: await deliver(request).bytes)).encoded
+            return reply
+        case (.unconditionalRewind, .change(let key, _, let new)):
+            request.operation = .read(key)
+            let found = try await deliver(request).records.first
+            request.operation = .change(key, expected: found?.tag, new: new)
         default: break
         }
         do {
@@ -122,6 +140,17 @@ final class BucketPlanter {
             throw error.kind == .unknown && plant == .unknownAsRefused
                 ? BucketError(.conflict, "") : error
         }
+    }
+
+    private func alter(_ page: HistoryPage) throws(BucketError) -> HistoryPage {
+        var page = page
+        firstFile = firstFile ?? page.file
+        switch plant {
+        case .rewindAcrossGap: page.entries.removeAll { $0.kind == .gapBegins }
+        case .rewindAcrossVacuum: page.completeSince = 0
+        default: guard page.file == firstFile else { throw BucketError(.unavailable, "") }
+        }
+        return page
     }
 
     private func alter(_ reply: HostReply) -> HostReply {

@@ -32,11 +32,13 @@ final class BucketRun: @unchecked Sendable {
     private let world: World
     private let site: BucketSite
     private let traffic: BucketTraffic
+    private let rewinds: RewindChecker
 
     init(seed: UInt64) {
         world = World(seed: seed, hasErasure: seed % 10 == 9)
         site = BucketSite(world, replication: 0)
         traffic = BucketTraffic(world, names: Self.names)
+        rewinds = RewindChecker(site)
     }
 
     func run() -> World {
@@ -49,7 +51,10 @@ final class BucketRun: @unchecked Sendable {
             // New volumes need servers, and a sweep owes no file that a delayed request stores later.
             world.drain([])
             try world.run(for: 30 * second)
+            // A past time has more faults behind it now than during the run.
+            for _ in 0..<2 { try world.outcome(of: world.start { try await self.rewind() }) }
             for bucket in Self.buckets { try check(bucket) }
+            rewinds.check()
             try world.run(for: millisecond)
         }
         site.sendRequests = {}
@@ -117,6 +122,7 @@ final class BucketRun: @unchecked Sendable {
                 world.disturb(fault, id, on: nil)
             }
         }
+        if world.chance(40) { traffic.launch { try await self.rewind() } }
         if world.now < 15 * second {
             // The other gateways rarely live through a whole wait.
             let sweeper = SimulatedGateway(site, node: world.pick(6...7), sweepWait: Self.sweepWait)
@@ -127,6 +133,16 @@ final class BucketRun: @unchecked Sendable {
         world.timeline.after(world.pick(500...4000) * millisecond) {
             self.disturbGatewaysRepeatedly()
         }
+    }
+
+    /// Rewinds all or a part of the lasting bucket, more often to a recent time.
+    private func rewind() async throws {
+        let end = min(world.now, Self.faultTime)
+        let time = end - world.pick(0...min(end, world.chance(50) ? 5 * second : end))
+        let prefix = world.chance(70) ? [] : world.pick(from: Self.names) ?? []
+        try await rewinds.rewind(
+            traffic.client(Self.buckets[0]), to: time, prefix: prefix,
+            isExact: !prefix.isEmpty && world.chance(50))
     }
 
     /// Deletes a server's ordered indexes, or cuts them short while it is down.

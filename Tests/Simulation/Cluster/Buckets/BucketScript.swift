@@ -19,11 +19,13 @@ final class BucketScript: @unchecked Sendable {
 
     let world: World
     let site: BucketSite
+    let rewinds: RewindChecker
     private let gateway: SimulatedGateway
 
     private init(_ world: World, replication: UInt8, plant: BucketPlant?) {
         self.world = world
         site = BucketSite(world, replication: replication, plant: plant)
+        rewinds = RewindChecker(site)
         gateway = SimulatedGateway(site, sweepWait: .seconds(180))
     }
 
@@ -41,6 +43,7 @@ final class BucketScript: @unchecked Sendable {
                     try script(run)
                     try world.run(for: second)
                     run.site.checker.checkHistories(of: BucketRun.buckets[0])
+                    run.rewinds.check()
                     try world.run(for: millisecond)
                 } catch let violation as Violation
                     where violation.invariant - 100 == plant?.invariant

@@ -1,0 +1,165 @@
+import BucketMessages
+import Buckets
+import Model
+
+/// Runs rewinds, and checks invariant 12 of buckets against what clients were told about each name.
+final class RewindChecker: @unchecked Sendable {
+    // Only the world's thread uses it.
+    /// What one rewind has said about one name.
+    private struct Claim {
+        let name: BucketChecker.Name
+        let time: Ticks
+        /// The version that it has tried to install, or `nil` if it has found nothing to do.
+        let version: NameHistory.Version?
+        let span: ClosedRange<Ticks>
+    }
+
+    private unowned let site: BucketSite
+    private var claims: [Claim] = []
+
+    init(_ site: BucketSite) { self.site = site }
+
+    private var world: World { site.world }
+
+    /// Rewinds a bucket, and returns the outcome of each name that the rewind has reported.
+    @discardableResult
+    func rewind(
+        _ client: GatewayClient, to time: Ticks, prefix: [UInt8] = [], isExact: Bool = false
+    )
+        async throws -> [[UInt8]?: BucketRewind.Outcome]
+    {
+        let bucket = client.bucket.name
+        let began = world.now
+        let watched = WatchedRewind(client.request, bucket) { [self] name, version in
+            claims.append(Claim(name: name, time: time, version: version, span: began...began))
+        }
+        var limits = BucketHistory.Limits()
+        if world.chance(30) { limits.names = 1 }
+        if world.chance(50) { limits.pageBytes = UInt64(world.pick(1...20)) * 500 }
+        let history = try await BucketHistory(
+            of: BucketHandle(bucket, watched, client.request.gateway.cache), limits: limits)
+        let nanoseconds = UInt64(World.origin + time) * 1000
+        guard nanoseconds <= history.now else { throw BucketError(.failed, "a future time") }
+        if let period = history.unknownPeriod(around: nanoseconds) {
+            world.coverage.count(
+                "rewinds refused for a \(period.upperBound > history.beginning ? "gap" : "vacuum")")
+        }
+        world.tell("\(bucket) is rewound to \(time)")
+        let outcomes = Box<[[UInt8]?: BucketRewind.Outcome]>([:])
+        let summary = try await BucketRewind(
+            history, to: nanoseconds, prefix: prefix, isExact: isExact
+        ).run(isDryRun: false) { outcomes.value[$0] = $1 }
+        world.coverage.count("finished rewinds")
+        world.coverage.count("names restored by a rewind", summary.restored)
+        world.coverage.count("names that a rewind reports as lost", summary.lost)
+        world.coverage.count("names changed during a rewind", summary.changed)
+        // An outcome without a name tells the operator that any name may be missing.
+        guard outcomes.value[nil] == nil else { return outcomes.value }
+        for name in site.checker.names(in: bucket)
+        where (isExact ? name == prefix : name.starts(with: prefix)) && outcomes.value[name] == nil
+        {
+            claims.append(
+                Claim(
+                    name: .init(bucket: bucket, name: name), time: time, version: nil,
+                    span: began...world.now))
+        }
+        return outcomes.value
+    }
+
+    /// Judges the claims, once the outcomes of all changes are known.
+    func check() {
+        // The servers date the changes, so a rewind is only as exact as their clocks.
+        let slack = world.oracle.haveClocksStepped ? Oracle.clockError : 0
+        for claim in claims {
+            let history = site.checker.history(of: claim.name)
+            let then = claim.time - slack...claim.time + slack
+            func had(_ version: NameHistory.Version, in span: ClosedRange<Ticks>) -> Bool {
+                history.allows(NameHistory.Read(version: version, span: span))
+            }
+            let isRight =
+                claim.version.map { had($0, in: then) }
+                ?? (had(0, in: then)
+                    || history.changes.contains {
+                        had($0.new, in: then) && had($0.new, in: claim.span)
+                    })
+            world.coverage.count("checked claims of rewinds")
+            guard !isRight, !site.losses.excuses(claim.name.name, in: claim.name.bucket) else {
+                continue
+            }
+            let deed = claim.version.map { "installs version \($0) of" } ?? "passes over"
+            site.checker.fail(
+                12, in: claim.name.bucket,
+                "a rewind to \(claim.time), begun at \(claim.span.lowerBound), \(deed) "
+                    + "\(String(decoding: claim.name.name.suffix(8), as: UTF8.self)): \(history.changes)"
+            )
+        }
+    }
+}
+
+/// A rewind's network, which enters each swap into the name's history as a conditional put.
+private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
+    // Only the world's thread uses it.
+    typealias Install = (BucketChecker.Name, NameHistory.Version) -> Void
+
+    private let request: GatewayRequest
+    private let bucket: BucketName
+    private let noteInstall: Install
+    /// The version of each record that the rewind has read, by its tag.
+    private var versions: [UInt64: NameHistory.Version] = [:]
+
+    init(_ request: GatewayRequest, _ bucket: BucketName, noteInstall: @escaping Install) {
+        self.request = request
+        self.bucket = bucket
+        self.noteInstall = noteInstall
+    }
+
+    private var site: BucketSite { request.gateway.site }
+
+    private func version(of record: NameRecord) -> NameHistory.Version {
+        site.checker.versions["\(record.etag)"] ?? -1
+    }
+
+    func send(
+        _ message: HostRequest, to server: String, timeout: Duration, silenceTimeout: Duration?
+    )
+        async throws(BucketError) -> HostReply
+    {
+        let change = begin(message.operation)
+        do {
+            let reply = try await request.send(
+                message, to: server, timeout: timeout, silenceTimeout: silenceTimeout)
+            for record in reply.records { versions[record.tag] = version(of: record) }
+            change?.end(.acknowledged, at: site.world.now)
+            return reply
+        } catch {
+            change?.end(error.kind == .unknown ? .unknown : .refused, at: site.world.now)
+            throw error
+        }
+    }
+
+    private func begin(_ operation: HostRequest.Operation) -> NameHistory.Change? {
+        guard case .change(let key, let expected, let new) = operation,
+            RecordKey.objects.contains(key)
+        else { return nil }
+        guard let new else {
+            site.checker.fail(12, in: bucket, "a rewind deletes a name")
+            return nil
+        }
+        let name = BucketChecker.Name(bucket: bucket, name: new.name)
+        let change = NameHistory.Change(
+            expected: expected.map { versions[$0] ?? -1 } ?? 0, new: version(of: new),
+            began: site.world.now)
+        site.checker.history(of: name).changes.append(change)
+        noteInstall(name, change.new)
+        return change
+    }
+
+    func ask(_ question: LeaderRequest) async throws(BucketError) -> LeaderReply {
+        try await request.ask(question)
+    }
+    func sleep(_ duration: Duration) async throws(BucketError) { try await request.sleep(duration) }
+    func spawn(_ work: @escaping @Sendable () async -> Void) { request.spawn(work) }
+    var now: Duration { request.now }
+    var wallClock: UInt64 { request.wallClock }
+    func random() -> UInt64 { request.random() }
+}
