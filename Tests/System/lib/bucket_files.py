@@ -9,8 +9,11 @@ import time
 from pathlib import Path
 
 
-def write_bucket(directory: Path, count: int, age: int = 10) -> None:
-    """Writes the vacuumed bucket `many`, with two replicas and objects that are `age` seconds old."""
+def write_bucket(directory: Path, count: int, age: int = 10, is_overwritten: bool = False) -> None:
+    """Writes the vacuumed bucket `many`, with two replicas and objects that are `age` seconds old.
+
+    If it `is_overwritten`, each name has a second record from just now, with another ETag.
+    """
     crc = ctypes.CDLL("libisal.so.2").crc32_iscsi
     clock = itertools.count(now := time.time_ns() - age * 10**9)
 
@@ -22,7 +25,11 @@ def write_bucket(directory: Path, count: int, age: int = 10) -> None:
         for file, marker in (names, struct.pack(">BBQQ19x", 1, 4, 1, now // 10**6)), (chunks, b"S3 data\n"):
             file.write(b"\3\1" + bytes(6) + needle(0, marker))
         chunks.writelines(needle(number + 1, b"%32d" % number) for number in range(count))
-        for entry in sorted((int.from_bytes(hashlib.sha256(b"%09d" % number).digest()[:8], "big") | 3 << 62) << 32 | number for number in range(count)):
-            key, number = divmod(entry, 2**32)
-            names.write(needle(key, struct.pack(">BxQQH9sxH16s6xIIQIIBH4x", 1, key, now // 10**6, 9, b"%09d" % number, 16, hashlib.md5(b"%32d" % number).digest(),
-                                                1, 2, number + 1, 0x73336E6D, 32, 21, 1)))
+        entries = sorted((int.from_bytes(hashlib.sha256(b"%09d" % number).digest()[:8], "big") | 3 << 62) << 32 | number for number in range(count))
+        for version in range(1 + is_overwritten):
+            for entry in entries:
+                key, number = divmod(entry, 2**32)
+                digest_of_object = hashlib.md5(b"%32d" % (number + version)).digest()
+                names.write(needle(key, struct.pack(">BxQQH9sxH16s6xIIQIIBH4x", 1, key - version, now // 10**6, 9, b"%09d" % number, 16, digest_of_object,
+                                                    1, 2, number + 1, 0x73336E6D, 32, 21, 1)))
+            clock = itertools.count(time.time_ns())

@@ -4,6 +4,7 @@
     few, many   the processor time of each request at a hundredth of S3_OBJECTS and at all of them; `many` also checks the listings
                 through a restart, a vacuum and a move, and prints the longest time that a change has taken during each
     upkeep      the processor time and memory of a check and of a sweep of S3_OBJECTS
+    rewind      the same for the plan of a rewind, after each of S3_OBJECTS was overwritten
     idle        the processor time of an idle cluster, without buckets and with S3_BUCKETS
 
 The large bucket has two replicas. This needs wrk, and WEED_BINARY.
@@ -83,13 +84,13 @@ def page(s3, first):
     check(re.findall(rb"<Key>(\d+)", body) == [b"%09d" % number for number in range(first, min(COUNT, first + 1000))], f"the page at {first} is wrong")
 
 
-def start(lab, count):
+def start(lab, count, **options):
     """Starts a cluster with a bucket of this size."""
     lab.timeout = 1800
     lab.keys(anonymous=["Admin"])
     lab.start(0, flags=["-defaultReplication=001"])
     servers = [lab.new_server(), lab.new_server()]
-    write_bucket(servers[0].directory, count)
+    write_bucket(servers[0].directory, count, **options)
     shutil.copytree(servers[0].directory, servers[1].directory, dirs_exist_ok=True)
     began = time.monotonic()
     lab.join(*servers)
@@ -171,18 +172,29 @@ def many(lab, random):
     events(lab, fill(lab, COUNT), random)
 
 
-def upkeep(lab, _):
-    start(lab, COUNT), lab.healthy()
+def measure(lab, *commands):
+    """Runs commands on the large bucket, each of which must print its result."""
+    lab.healthy()
 
     def seconds():
         return processor_seconds(lab), sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    for command, result in ("bucket check", f"{COUNT} checked"), ("bucket sweep -dryRun", f"0 of {COUNT}"):
+    for command, result in commands:
         await_rest(lab)
         before = seconds()
         lab.run(command, "many", says=result)
         servers, own = ((after - began) / COUNT * 1e6 for after, began in zip(seconds(), before, strict=True))
         peak = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
         say(f"{command}: {own:.1f} µs an object in the command, and {servers:.1f} µs in the servers; no command took more than {peak} MiB")
+
+
+def upkeep(lab, _):
+    start(lab, COUNT)
+    measure(lab, ("bucket check", f"{COUNT} checked"), ("bucket sweep -dryRun", f"0 of {COUNT}"))
+
+
+def rewind(lab, _):
+    start(lab, COUNT, age=7200, is_overwritten=True)
+    measure(lab, ("bucket rewind -dryRun -within=1h", f"{COUNT} objects to restore"))
 
 
 def idle(lab, _):
@@ -205,4 +217,4 @@ def idle(lab, _):
 
 
 if __name__ == "__main__":
-    run_scenarios("many-objects", __doc__, [few, many, upkeep, idle], GatewayCluster)
+    run_scenarios("many-objects", __doc__, [few, many, upkeep, rewind, idle], GatewayCluster)
