@@ -109,9 +109,7 @@ package final class KeyRing: Sendable, CustomReflectable {
 
     /// Returns a key file with one fresh key, which may do everything.
     package static func sample() -> String {
-        func random(_ count: Int) -> String {
-            (0..<count).map { _ in UInt8.random(in: 0...255) }.hex
-        }
+        let key = Credential()
         return """
             {
               "identities": [
@@ -119,8 +117,8 @@ package final class KeyRing: Sendable, CustomReflectable {
                   "name": "admin",
                   "credentials": [
                     {
-                      "accessKey": "\(random(10).uppercased())",
-                      "secretKey": "\(random(20))"
+                      "accessKey": "\(key.accessKey)",
+                      "secretKey": "\(key.secretKey)"
                     }
                   ],
                   "actions": ["Admin", "Read", "Write", "List"]

@@ -1,0 +1,235 @@
+import Model
+
+/// Adds, replaces and removes keys in the bytes of a key file, and leaves all else as it is.
+///
+/// ``KeyFile`` reads each result as a gateway would, and an edit fails if another key would change.
+/// Variables are never looked up, because only the gateway's process need have them.
+package struct KeyFileEditor {
+    package typealias Invalid = KeyRing.Invalid
+    private typealias Node = JSONSource.Node
+
+    /// A key with its place in the file.
+    private struct Row {
+        let key: ListedKey
+        let identity: Int
+        let credential: Int?
+    }
+
+    private static let nameLimit = 128
+    private static let emptyFile = "{\"identities\": [\n]}\n"
+
+    private var source: JSONSource
+    private var rows: [Row] = []
+
+    /// Throws unless a gateway would accept the file, or it has no identity yet.
+    package init(_ bytes: [UInt8]) throws(Invalid) {
+        source = JSONSource(bytes)
+        if source.text.allSatisfy(\.isWhitespace) {
+            source = JSONSource(Array(Self.emptyFile.utf8))
+        }
+        if identities?.value != .list([]) { rows = try read() }
+    }
+
+    package var bytes: [UInt8] { source.bytes }
+    /// The keys, in the order of the file.
+    package var keys: [ListedKey] { rows.map(\.key) }
+
+    // MARK: Reading
+
+    private var identities: Node? { source.root.flatMap { source.field("identities", of: $0) } }
+
+    private func credentials(of identity: Int) -> Node? {
+        identities.flatMap { source.field("credentials", of: source.parts(of: $0)[identity]) }
+    }
+
+    private func credential(_ index: Int, of identity: Int) -> Node? {
+        credentials(of: identity).map { source.parts(of: $0)[index] }
+    }
+
+    private func read() throws(Invalid) -> [Row] {
+        let file = try KeyFile(json: source.text) { "${\($0)}" }
+        func field(_ name: String, of value: KeyFileValue) -> KeyFileValue? {
+            value.fields?.first { $0.camelName == name }?.value
+        }
+        return (identities?.value.items ?? []).enumerated().flatMap { index, identity -> [Row] in
+            let name = field("name", of: identity)?.text ?? ""
+            let actions = (field("actions", of: identity)?.items ?? []).compactMap(\.text)
+            let credentials = field("credentials", of: identity)?.items ?? []
+            guard !credentials.isEmpty else {
+                let isOn = name == Identity.nobody.name && !file.anonymous.grants.isEmpty
+                let key = ListedKey(
+                    name: name, accessKey: nil, actions: actions, variables: [], isOn: isOn,
+                    expiresAt: isOn ? file.anonymous.expiresAt : .max)
+                return [Row(key: key, identity: index, credential: nil)]
+            }
+            return credentials.enumerated().map { position, credential in
+                let texts = ["accessKey", "secretKey"].map { field($0, of: credential)?.text ?? "" }
+                let working = file.keys[texts[0]].flatMap { $0.secret == texts[1] ? $0 : nil }
+                let key = ListedKey(
+                    name: name, accessKey: texts[0], actions: actions,
+                    variables: texts.flatMap { KeyTemplate($0)?.variables ?? [] },
+                    isOn: working != nil, expiresAt: working?.identity.expiresAt ?? .max)
+                return Row(key: key, identity: index, credential: position)
+            }
+        }
+    }
+
+    /// Returns the keys of a name, or else the one with that access key.
+    package func keys(of word: String) throws(Invalid) -> [ListedKey] {
+        try rows(of: word, accessKey: nil).map(\.key)
+    }
+
+    private func rows(of word: String, accessKey: String?) throws(Invalid) -> [Row] {
+        let named = rows.filter { $0.key.name.isExactly(word) }
+        let found = named.isEmpty ? rows.filter { $0.key.accessKey == word } : named
+        let chosen = found.filter { accessKey == nil || $0.key.accessKey == accessKey }
+        guard chosen.isEmpty else { return chosen }
+        let wanted =
+            word.shellWord + (accessKey.map { " with the access key \($0.shellWord)" } ?? "")
+        throw Invalid("it has no key \(wanted): see `weed key list`")
+    }
+
+    // MARK: Edits
+
+    /// Adds an identity with one key, which stops working at the Unix second `expiresAt`, if any.
+    package mutating func create(
+        _ name: String, _ key: Credential, _ actions: KeyActions, expiresAt: Int64? = nil
+    ) throws(Invalid) -> ListedKey {
+        guard (1...Self.nameLimit).contains(name.utf8.count),
+            !name.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+        else { throw Invalid("a key's name has 1 to \(Self.nameLimit) bytes, on one line") }
+        guard name != Identity.nobody.name else {
+            throw Invalid(
+                "the name \(name) stands for unsigned requests: choose another, or use "
+                    + "`weed bucket set <bucket> -public`")
+        }
+        guard !rows.contains(where: { $0.key.name == name }) else {
+            throw Invalid(
+                "it has a key \(name.shellWord) already: choose another name, or replace its "
+                    + "secret with `weed key rotate \(name.shellWord)`")
+        }
+        try requireUnused(key)
+        let fields =
+            [("accessKey", key.accessKey), ("secretKey", key.secretKey)]
+            + (expiresAt.map { [("expiration", ListedKey.text(of: $0))] } ?? [])
+        let credential = fields.map { "\"\($0)\": \(JSONSource.quoted($1))" }.joined(
+            separator: ", ")
+        let identity =
+            #"{"name": \#(JSONSource.quoted(name)), "credentials": [{\#(credential)}], "#
+            + #""actions": [\#(actions.all.map(JSONSource.quoted).joined(separator: ", "))]}"#
+        var new = self
+        if let list = identities {
+            let start = source.text == Self.emptyFile ? "\n  " : ""
+            new.source.append(source.encoded(start + identity), to: list)
+        }
+        return try adopt(new, adding: key, replacing: nil)
+    }
+
+    /// Replaces a key with one that has the same actions and further fields.
+    ///
+    /// With `end`, the old key stays in the file, and works until that Unix second.
+    package mutating func rotate(
+        _ word: String, accessKey: String?, to key: Credential, now: Int64, keepingUntil end: Int64?
+    ) throws(Invalid) -> (old: ListedKey, new: ListedKey) {
+        let old = try rotated(among: rows(of: word, accessKey: accessKey), now: now)
+        guard old.key.variables.isEmpty else {
+            throw Invalid(
+                "the key \(old.key.name.shellWord) comes from the gateway's environment: change "
+                    + "\(old.key.variables.listed()) there, and restart the gateway")
+        }
+        try requireUnused(key)
+        var new = self
+        var index = old.credential ?? 0
+        if let end, let list = credentials(of: old.identity) {
+            let all = source.parts(of: list)
+            new.source.append(source[all[index].range], to: list)
+            if end < old.key.expiresAt {
+                new.set("expiration", to: ListedKey.text(of: end), index, of: old.identity)
+            }
+            index = all.count
+        }
+        new.set("accessKey", to: key.accessKey, index, of: old.identity)
+        new.set("secretKey", to: key.secretKey, index, of: old.identity)
+        return (old.key, try adopt(new, adding: key, replacing: old.key.accessKey))
+    }
+
+    /// Returns the working key that lasts longest, as the successor of an earlier rotation does.
+    private func rotated(among rows: [Row], now: Int64) throws(Invalid) -> Row {
+        let name = rows[0].key.name.shellWord
+        let working = rows.filter { $0.credential != nil && $0.key.state(at: now) == .active }
+        let last = working.map(\.key.expiresAt).max()
+        let found = working.filter { $0.key.expiresAt == last }
+        guard let first = found.first else {
+            throw Invalid("\(name) has no key that works: delete it, and create it again")
+        }
+        guard found.count == 1 else {
+            let choices = found.map { "-accessKey=\(($0.key.accessKey ?? "").shellWord)" }
+            throw Invalid("\(name) has several keys: add \(choices.listed(8, separator: " or "))")
+        }
+        return first
+    }
+
+    /// Removes the keys of a name, or one key; an identity goes with its last key.
+    package mutating func delete(_ word: String, accessKey: String?) throws(Invalid) -> [ListedKey]
+    {
+        let chosen = try rows(of: word, accessKey: accessKey)
+        var new = self
+        var kept = Dictionary(grouping: rows, by: \.identity).mapValues(\.count)
+        // The last row goes first, so that the places of the others stay valid.
+        for row in chosen.reversed() {
+            kept[row.identity]? -= 1
+            if kept[row.identity] != 0, let index = row.credential,
+                let list = new.credentials(of: row.identity)
+            {
+                new.source.remove(index, from: list)
+            } else if let list = new.identities, list.value.items?.count != 1 {
+                new.source.remove(row.identity, from: list)
+            } else {
+                throw Invalid(
+                    "a gateway refuses a file without keys, and would go on accepting this one: "
+                        + "create another key first")
+            }
+        }
+        new = try Self(new.bytes)
+        let gone = chosen.map(\.key)
+        guard new.keys == keys.filter({ !gone.contains($0) }) else { throw Self.entangled }
+        self = new
+        return gone
+    }
+
+    private func requireUnused(_ key: Credential) throws(Invalid) {
+        guard let owner = keys.first(where: { $0.accessKey == key.accessKey }) else { return }
+        throw Invalid("that access key belongs to \(owner.name.shellWord) already")
+    }
+
+    /// Sets every field of this name in a credential, or adds one.
+    private mutating func set(_ name: String, to text: String, _ index: Int, of identity: Int) {
+        guard let node = credential(index, of: identity) else { return }
+        let value = JSONSource.quoted(text)
+        let fields = source.parts(of: node).filter { $0.name == name }
+        let encoded = source.encoded(fields.isEmpty ? "\"\(name)\": \(value)" : value)
+        if fields.isEmpty { source.append(encoded, to: node) }
+        for field in fields.reversed() { source[field.range] = encoded }
+    }
+
+    // MARK: Checking an edit
+
+    private static let entangled = Invalid(
+        "its entries repeat or contradict each other, so that this change would have other effects: "
+            + "`weed config` names them")
+
+    /// Takes over an edit that has added a working key, and changed at most the `old` one.
+    private mutating func adopt(_ edited: Self, adding key: Credential, replacing old: String?)
+        throws(Invalid) -> ListedKey
+    {
+        let new = try Self(edited.bytes)
+        func others(_ keys: [ListedKey]) -> [ListedKey] {
+            keys.filter { $0.accessKey == nil || ![key.accessKey, old].contains($0.accessKey) }
+        }
+        guard others(new.keys) == others(keys),
+            let added = new.keys.first(where: { $0.accessKey == key.accessKey && $0.isOn })
+        else { throw Self.entangled }
+        self = new
+        return added
+    }
+}

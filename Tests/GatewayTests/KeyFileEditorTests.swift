@@ -1,0 +1,180 @@
+import Testing
+
+@testable import Gateway
+
+/// An edit of a key file changes one key, and no other byte.
+@Suite struct KeyFileEditorTests {
+    private static let now: Int64 = 1_800_000_000
+    private static let compact = #"""
+        {"note":"a \" ] , : { \\","identities":[{"name":"ops",\#
+        "credentials":[{"accessKey":"${ID}","secretKey":"x${SECRET}"}],"actions":["Admin"]},\#
+        {"comment":"é 😀","name":"app",\#
+        "credentials":[{"access_key":"OLD","secret_key":"old-secret","tag":1.50}],\#
+        "actions":["Read:pics"]}],"z":[1e2]}
+        """#
+    private static let indented = compact.replacing(#",""#, with: ",\n\t\"")
+        .replacing("[{", with: "[\n\t{").replacing("},{", with: "} ,\n\t{")
+
+    private static func encode(_ text: String, as form: String) -> [UInt8] {
+        switch form {
+        case "bom": [0xEF, 0xBB, 0xBF] + text.utf8
+        case "crlf": Array(text.replacing("\n", with: "\r\n").utf8) + [0x0D, 0x0A]
+        case "latin1": Array(text.utf8).replacing([0xC3, 0xA9], with: [0xE9])
+        case "utf16le": ([0xFEFF] + text.utf16).flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
+        case "utf16be": ([0xFEFF] + text.utf16).flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+        default: Array(text.utf8)
+        }
+    }
+
+    private static let forms = ["utf8", "bom", "crlf", "latin1", "utf16le", "utf16be"]
+
+    private func key(_ accessKey: String = "NEW") throws -> Credential {
+        try Credential(accessKey: accessKey, secretKey: "new-secret")
+    }
+
+    private func editor(_ identities: String...) throws -> KeyFileEditor {
+        try KeyFileEditor(Array(#"{"identities": [\#(identities.joined(separator: ", "))]}"#.utf8))
+    }
+
+    private func identity(_ name: String, _ keys: String..., more: String = "") -> String {
+        let credentials = keys.map { #"{"accessKey": "\#($0)", "secretKey": "secret"}"# }
+        let list = credentials.joined(separator: ", ")
+        return #"{"name": "\#(name)", \#(more)"credentials": [\#(list)], "actions": ["Read"]}"#
+    }
+
+    /// Reads the result as a gateway with the variables does.
+    private func gateway(_ editor: KeyFileEditor) throws -> KeyFile {
+        try KeyFile(json: JSONSource(editor.bytes).text) { "value-of-\($0)" }
+    }
+
+    private func refusal(_ body: () throws -> Void) -> String {
+        do { try body() } catch { return "\(error)" }
+        return "accepted"
+    }
+
+    @Test(arguments: [compact, indented], forms)
+    func aDeleteUndoesACreation(text: String, form: String) throws {
+        let bytes = Self.encode(text, as: form)
+        var editor = try KeyFileEditor(bytes)
+        let name = #"né "w" \"#
+        _ = try editor.create(name, key(), KeyActions(KeyActions.usual, on: ["shop"]))
+        let keys = try gateway(editor).keys
+        #expect(Set(keys.keys) == ["value-of-ID", "OLD", "NEW"])
+        #expect(keys["NEW"]?.identity.name == name)
+        #expect(
+            keys["NEW"]?.identity.grants.map(\.description) == [
+                "Read:shop/*", "Write:shop/*", "List:shop/*",
+            ])
+        _ = try editor.delete(name, accessKey: nil)
+        #expect(editor.bytes == bytes)
+    }
+
+    @Test(arguments: [compact, indented], forms)
+    func aRotationReplacesTwoValues(text: String, form: String) throws {
+        var editor = try KeyFileEditor(Self.encode(text, as: form))
+        _ = try editor.rotate("app", accessKey: nil, to: key(), now: Self.now, keepingUntil: nil)
+        let wanted = text.replacing("OLD", with: "NEW").replacing("old-secret", with: "new-secret")
+        #expect(editor.bytes == Self.encode(wanted, as: form))
+    }
+
+    @Test(arguments: forms)
+    func theOldKeyOfAGracefulRotationExpires(form: String) throws {
+        var editor = try KeyFileEditor(Self.encode(Self.indented, as: form))
+        for (name, end) in [("NEW", Self.now + 60), ("NEWER", Self.now + 90)] {
+            _ = try editor.rotate(
+                "app", accessKey: nil, to: key(name), now: Self.now, keepingUntil: end)
+        }
+        let keys = try gateway(editor).keys
+        #expect(
+            ["OLD", "NEW", "NEWER"].map { keys[$0]?.identity.expiresAt } == [
+                Self.now + 60, Self.now + 90, .max,
+            ])
+        #expect(try editor.delete("OLD", accessKey: nil).map(\.accessKey) == ["OLD"])
+        #expect(editor.keys.map(\.accessKey) == ["${ID}", "NEW", "NEWER"])
+    }
+
+    @Test func aRotationNeverProlongsAKey() throws {
+        var editor = try editor()
+        let actions = try KeyActions(KeyActions.admin, on: [])
+        _ = try editor.create("a", key("OLD"), actions, expiresAt: Self.now + 10)
+        _ = try editor.rotate(
+            "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: Self.now + 99)
+        #expect(editor.keys.map(\.expiresAt) == [Self.now + 10, Self.now + 10])
+    }
+
+    @Test func aKeyFromVariablesIsListedButNotRotated() throws {
+        var editor = try KeyFileEditor(Array(Self.compact.utf8))
+        #expect(editor.keys[0].accessKey == "${ID}" && editor.keys[0].isOn)
+        let message = refusal {
+            _ = try editor.rotate("ops", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
+        }
+        #expect(message.contains("ID, SECRET") && editor.bytes == Array(Self.compact.utf8))
+    }
+
+    @Test func oneOfSeveralKeysMustBeNamed() throws {
+        var editor = try editor(identity("a", "a", "K2"), identity("b", "K3"))
+        let message = refusal {
+            _ = try editor.rotate("a", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
+        }
+        #expect(message.contains("-accessKey=a or -accessKey=K2"))
+        _ = try editor.rotate("K2", accessKey: nil, to: key(), now: 0, keepingUntil: nil)
+        _ = try editor.delete("a", accessKey: "a")
+        #expect(editor.keys.map(\.accessKey) == ["NEW", "K3"])
+        _ = try editor.delete("NEW", accessKey: nil)
+        #expect(editor.keys.map(\.name) == ["b"])
+    }
+
+    @Test func aNameStandsForAllItsIdentities() throws {
+        var editor = try editor(identity("a", "K1", "K2"), identity("b", "K3"), identity("a", "K4"))
+        #expect(try editor.delete("a", accessKey: nil).count == 3)
+        #expect(try Array(gateway(editor).keys.keys) == ["K3"])
+    }
+
+    @Test func aDeleteNeverRevivesAnotherKey() throws {
+        var editor = try editor(
+            identity("a", "K1"), identity("b", "K1", more: #""disabled": true, "#))
+        #expect(editor.keys.map(\.isOn) == [false, false])
+        #expect(refusal { _ = try editor.delete("b", accessKey: nil) }.contains("contradict"))
+    }
+
+    @Test func theLastKeyStays() throws {
+        var editor = try editor(identity("a", "K1", "K2"))
+        #expect(
+            refusal { _ = try editor.delete("a", accessKey: nil) }.contains("another key first"))
+        #expect(editor.keys.count == 2)
+    }
+
+    @Test(arguments: [
+        ("a", "NEW", "has a key a already"), ("b", "KEY", "belongs to a"),
+        ("anonymous", "NEW", "unsigned"), ("", "NEW", "1 to 128"), ("b\n", "NEW", "one line"),
+        ("b", "${X}", "without a space or ${"),
+    ])
+    func aCreationIsRefused(name: String, accessKey: String, reason: String) throws {
+        var editor = try editor(identity("a", "KEY"))
+        let actions = try KeyActions(KeyActions.admin, on: [])
+        #expect(refusal { _ = try editor.create(name, key(accessKey), actions) }.contains(reason))
+    }
+
+    @Test(arguments: ["", " \n", #"{"identities": [ ]}"#])
+    func aFileWithoutKeysGetsItsFirst(text: String) throws {
+        var editor = try KeyFileEditor(Array(text.utf8))
+        _ = try editor.create("a", key(), KeyActions(KeyActions.admin, on: []))
+        #expect(try Array(gateway(editor).keys.keys) == ["NEW"])
+    }
+
+    @Test(arguments: ["{", "[]", "{}", #"{"identities": [{"name": "a", "actions": ["Fly"]}]}"#])
+    func aFileThatTheGatewayRefusesIsNotEdited(text: String) {
+        #expect(throws: KeyRing.Invalid.self) { try KeyFileEditor(Array(text.utf8)) }
+    }
+
+    @Test func actionsReachAllBucketsOnlyIfAsked() throws {
+        #expect(try KeyActions(["read", "List"], on: ["*"]).all == ["Read", "List"])
+        #expect(try KeyActions(["Read:pics/a*"], on: []).all == ["Read:pics/a*"])
+        for (actions, scopes) in [
+            (["Read"], []), (["Fly"], ["pics"]), (["Read"], ["Pics"]), (["Read"], ["pics/"]),
+            (["Read:pics"], ["shop"]),
+        ] {
+            #expect(throws: KeyRing.Invalid.self) { try KeyActions(actions, on: scopes) }
+        }
+    }
+}
