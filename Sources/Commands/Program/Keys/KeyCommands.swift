@@ -1,0 +1,86 @@
+import CommandSupport
+import Flags
+import Gateway
+import Model
+import Platform
+import ReplicaControl
+
+/// `weed key`: edits the key file of S3 gateways.
+enum KeyCommands {
+    static let group = Command(
+        "key", "Create, list, rotate or delete the keys of S3 clients.",
+        details: """
+              weed key create shop -bucket=shop
+
+            The commands edit the gateway's key file, and need no cluster. A gateway applies the \
+            change within seconds. With several gateways, copy the file to the others.
+            """,
+        commands: [
+            KeyCreateCommand.command, KeyListCommand.command, KeyRotateCommand.command,
+            KeyDeleteCommand.command,
+        ],
+        absent: [
+            "allow": editAdvice, "deny": editAdvice, "edit": editAdvice, "grant": editAdvice,
+            "set": editAdvice, "update": editAdvice,
+            "disable": #"use `weed key delete`, or add "disabled": true in the key file"#,
+        ]
+    ).accepting([
+        "add": KeyCreateCommand.command, "new": KeyCreateCommand.command,
+        "import": KeyCreateCommand.command, "ls": KeyListCommand.command,
+        "info": KeyListCommand.command, "show": KeyListCommand.command,
+        "renew": KeyRotateCommand.command, "rm": KeyDeleteCommand.command,
+        "remove": KeyDeleteCommand.command, "revoke": KeyDeleteCommand.command,
+    ])
+
+    private static let editAdvice =
+        "to change a key's actions, edit them in the key file, or create a new key"
+
+    static var now: Int64 { Int64(clamping: WallClock.seconds) }
+
+    /// Reads `-accessKey`, which chooses among the keys of one name.
+    static func choice(_ flags: FlagReader) -> String? {
+        flags.accept("access-key", for: "accessKey")
+        return flags.commandLineOnly {
+            $0.optional("accessKey", "Only the key with this access key, if the name has several.")
+        }
+    }
+
+    /// Reads a time span that has no default.
+    static func period(_ flags: FlagReader, _ name: String, _ help: String) -> Period? {
+        flags.advise(on: name, Period.advice)
+        return flags.commandLineOnly { $0.optional(name, help) }
+    }
+
+    /// Prints a new key, as lines for a shell or as JSON, and tells the operator what has changed.
+    static func hand(
+        _ secret: Credential, of key: ListedKey, in path: String, as format: OutputFormat,
+        notes: [String]
+    ) {
+        let lines = [
+            "export AWS_ACCESS_KEY_ID=\(secret.accessKey.shellWord)",
+            "export AWS_SECRET_ACCESS_KEY=\(secret.secretKey.shellWord)",
+        ]
+        format.print(lines.joined(separator: "\n")) {
+            key.write(to: &$0)
+            $0.field("secretKey", secret.secretKey)
+            $0.field("file", path)
+        }
+        for note in notes + ["no command shows the secret again"] {
+            Terminal.error(Terminal.line("weed: \(note)"))
+        }
+    }
+}
+
+extension ListedKey {
+    /// The name with the access key, for messages.
+    var title: String { "key \(name.shellWord)" + (accessKey.map { " (\($0))" } ?? "") }
+
+    /// Writes the fields of the key's JSON object.
+    func write(to json: inout JSONWriter) {
+        json.field("name", name)
+        if let accessKey { json.field("accessKey", accessKey) }
+        json.array("actions") { list in for action in actions { list.value(action) } }
+        json.field("state", state(at: KeyCommands.now).rawValue)
+        if let expiration { json.field("expiration", expiration) }
+    }
+}

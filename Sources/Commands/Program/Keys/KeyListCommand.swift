@@ -1,0 +1,48 @@
+import CommandSupport
+import Flags
+import Gateway
+import Model
+import ReplicaControl
+
+/// `weed key list`: shows the keys without their secrets.
+struct KeyListCommand: Runnable {
+    static let command = Command(
+        "list", "List the keys and their actions, without secrets.",
+        details: """
+              weed key list
+
+            A key is `off` if the file disables it, or limits it in a way that the gateway cannot obey.
+            """, KeyListCommand.init)
+
+    private let file: KeyFileAccess
+    private let format: OutputFormat
+    private let name: String?
+
+    init(_ flags: FlagReader) {
+        file = KeyFileAccess(flags)
+        format = OutputFormat(flags)
+        name = flags.optionalArgument("name", "Only the keys of this name, or this access key.")
+    }
+
+    func run() throws {
+        let path = try file.path()
+        let editor = try KeyFileAccess.read(path)
+        let keys = try KeyFileAccess.naming(path) {
+            try name.map { try editor.keys(of: $0) } ?? editor.keys
+        }
+        guard format == .text else {
+            var json = JSONWriter(pretty: true)
+            json.array { for key in keys { $0.object(key.write) } }
+            return Terminal.out(json.text)
+        }
+        var table = TextTable("NAME", "ACCESS KEY", "STATE", "EXPIRATION", "ACTIONS")
+        for key in keys {
+            table.add(
+                key.name, key.accessKey ?? "(none)", key.state(at: KeyCommands.now).rawValue,
+                key.expiration ?? "", key.actions.joined(separator: ", "))
+        }
+        table.omitIfBlank("EXPIRATION")
+        Terminal.out(table.text)
+        Terminal.error(Terminal.line("weed: these are the keys in \(path)"))
+    }
+}
