@@ -24,13 +24,9 @@ package struct ExportReplica {
 
 /// Exports from local data directories.
 package final class DirectorySource: ExportSource {
-    /// The maximum number of open volumes; each uses two file descriptors and a copy of its index.
-    private static let openLimit = 64
-
     private let chosen: [VolumeOnDisk]
     private let locate: (VolumeID) throws -> VolumeOnDisk
-    /// The open volumes, least recently used first.
-    private var opened: [ReadOnlyVolume] = []
+    private let chunks = ChunkVolumes()
 
     /// Creates a source; `locate` finds any volume that holds a chunk of an exported file.
     package init(
@@ -50,27 +46,6 @@ package final class DirectorySource: ExportSource {
     }
 
     package func assemble(_ manifest: ChunkManifest, of id: FileID) throws -> ExportContent {
-        try .assembled(manifest) { [self] chunk in
-            guard let needle = try volume(of: chunk).read(chunk.key, cookie: chunk.cookie) else {
-                throw NeedleError.invalid("its chunk \(chunk) does not exist")
-            }
-            return needle
-        }
-    }
-
-    private func volume(of chunk: FileID) throws -> ReadOnlyVolume {
-        if let index = opened.firstIndex(where: { $0.id == chunk.volume }) {
-            opened.append(opened.remove(at: index))
-        } else {
-            let found: VolumeOnDisk
-            do {
-                found = try locate(chunk.volume)
-            } catch {
-                throw NeedleError.invalid("chunk \(chunk): \(error)")
-            }
-            if opened.count == DirectorySource.openLimit { opened.removeFirst() }
-            opened.append(try found.openReadOnly())
-        }
-        return opened[opened.count - 1]
+        try chunks.assemble(manifest) { [locate] in try locate($0).openReadOnly() }
     }
 }

@@ -17,6 +17,7 @@ struct ExportCommand: Previewable {
                 weed export -dir=./data -volumeId=3 -o=files.tar
                 weed export -master=localhost:9333 -collection=pics -o=pics/ -fileNameFormat='{{.Name}}'
                 weed export -dir=./data -bucket=photos -o=photos/
+                weed export -dir=/backup -generation=12 -bucket=photos -object=a.jpg -o=old/
 
                 The server may be running. Chunked files are reassembled; their chunks are files too, \
                 and are saved as well without -skipChunks. No stored name leads outside the target. \
@@ -41,6 +42,7 @@ struct ExportCommand: Previewable {
     let masters: MasterList?
     let node: PeerAddress?
     let saved: String?
+    let generation: Int?
     let output: String
     let nameFormat: String
     let gzip: Gzip?
@@ -62,6 +64,11 @@ struct ExportCommand: Previewable {
         saved = flags.local {
             $0.path(
                 "saved", "Read this .displaced-* file, in which a merge has set versions aside.")
+        }
+        generation = flags.local {
+            $0.optional(
+                "generation",
+                "Read this generation of the backup in -dir, as `weed backup list` numbers it.")
         }
         output = flags.local {
             $0.path(
@@ -124,7 +131,13 @@ struct ExportCommand: Previewable {
                 "-o=\(output) must end in .tar, or in / for a new directory, or be '-' or 'json'")
         }
         if case .tar = target, output != "-" { try OutputPath.check(output, flag: "o") }
-        try selection.check(needsTarget: masters == nil && saved == nil)
+        try selection.check(needsTarget: masters == nil && saved == nil && generation == nil)
+        guard
+            generation == nil
+                || (masters == nil && saved == nil && selection.directories.count == 1)
+        else {
+            throw UsageError("-generation reads one backup in -dir, and takes no -master or -saved")
+        }
         if let saved {
             guard VolumeOnDisk(displacedRecords: saved) != nil else {
                 throw UsageError("-saved=\(saved) is not named like 3.displaced-<time>")
@@ -138,7 +151,7 @@ struct ExportCommand: Previewable {
             nameFormat == NameFormat.standard, !includesDeleted, !skipsChunks
         else {
             throw UsageError(
-                "-bucket takes only -dir, -dir.idx, -master, -prefix, -object, -newer, -limit and -o"
+                "-bucket takes only -dir, -dir.idx, -generation, -master, -prefix, -object, -newer, -limit and -o"
             )
         }
     }
@@ -211,8 +224,22 @@ struct ExportCommand: Previewable {
 
     private func open(_ objects: ObjectSelection) throws -> any ObjectSupply {
         if let masters { return try ClusterObjects(objects, buckets(masters)) }
+        if let backup = try openGeneration(VolumeScope(collection: objects.bucket.dataCollection)) {
+            return try backup.objects(objects)
+        }
         return try DirectoryObjects(
             objects, in: DirectorySource(selection.dataFiles(), locate: locate))
+    }
+
+    private func openGeneration(_ scope: VolumeScope) throws -> GenerationSource? {
+        guard let generation else { return nil }
+        do {
+            return try GenerationSource(
+                BackupDirectory(selection.directories[0], console: .terminal),
+                generation: generation, scope: scope)
+        } catch {
+            throw CommandFailure(thrown: error)
+        }
     }
 
     private func export(_ objects: ObjectSelection, _ filter: Exporter.Filter) throws {
@@ -233,6 +260,8 @@ struct ExportCommand: Previewable {
         let source: any ExportSource =
             if let masters {
                 try ClusterSource(masters, node: node, scope: scope, console: .terminal)
+            } else if let backup = try openGeneration(scope) {
+                backup
             } else {
                 DirectorySource(
                     try selection.dataFiles().filter { scope.contains($0.name) },
