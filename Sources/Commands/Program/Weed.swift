@@ -33,11 +33,14 @@ package enum Weed {
             "member": "use `weed raft` to list, add or remove masters",
             "node": "`weed status` lists the servers, and `weed drain` empties one",
             "snapshot": "use `weed backup` and `weed restore`",
-            "ls": "use `weed collection list`, `weed volume list` or `weed volume files`",
+            "ls":
+                "use `weed bucket list`, `weed collection list`, `weed volume list` or `weed volume files`",
             "cp": "use `weed upload` and `weed download`",
             "sync": "use `weed upload -dir -list` and `weed download -dir -list`",
             "fsck": "use `weed volume verify -all`",
-            "quota": "use `weed collection set -quota=<size>` and `weed collection rules`",
+            "quota": "use `weed bucket set -quota=<size>`, or `weed collection set` for files",
+            "user": "use `weed key`",
+            "mb": "use `weed bucket create`",
             "sign": tokenAdvice,
             "url": "`weed stat` names a file's servers; \(tokenAdvice)",
             "rm": "use `weed delete`",
@@ -79,7 +82,9 @@ package enum Weed {
     }
 
     /// Parses a command line, taking unset flags from the environment and the `-options` file.
-    static func read(_ arguments: [String]) throws -> Command.Request {
+    static func read(_ arguments: [String], as command: Command = Weed.command) throws
+        -> Command.Request
+    {
         var arguments = arguments
         if ["--version", "-version"].contains(arguments.first) { arguments[0] = "version" }
         if arguments == ["config"], InstalledService.exists { arguments.append("service") }
