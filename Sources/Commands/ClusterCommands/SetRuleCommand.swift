@@ -20,7 +20,8 @@ struct SetRuleCommand: Previewable {
 
             Only the named fields change, and the value none removes one. A collection follows the \
             rule with its name, or else the longest pattern. An age is the time since a volume's \
-            last upload, overwrite, undelete or decode, in s, m, h, d, w, M or y.
+            last upload, overwrite, undelete or decode, in s, m, h, d, w, M or y. For an S3 bucket, \
+            use `weed bucket set`.
             """, DryRun.option(SetRuleCommand.init))
 
     /// The change of one rule, as the parameters of its request.
@@ -53,7 +54,9 @@ struct SetRuleCommand: Previewable {
                 },
                 flags.isOn("clear", "Remove the rule, or all fields that are not named."),
                 flags.path("from", "Replace the rules that this JSON file names; others stay."),
-                flags.isOn("force", "Accept a replication or disk type that lacks servers.")
+                flags.isOn(
+                    "force",
+                    "Accept a bucket's name, or a replication or disk type that lacks servers.")
             )
         }
         isConfirmed = Confirmation.isGiven(flags)
@@ -100,13 +103,13 @@ struct SetRuleCommand: Previewable {
     }
 
     func preview(_ preview: Preview) throws {
-        preview.show(output(try send(try changes(), isDryRun: true)))
+        preview.show(output(try plan(try changes())))
     }
 
     func run() throws {
         let changes = try changes()
         // The dry run keeps a refused rule from leaving a file half applied.
-        let planned = try send(changes, isDryRun: true)
+        let planned = try plan(changes)
         let expiring = zip(changes, planned).compactMap { change, report in
             change.fields.contains { $0.field == .ttl }
                 ? report.rule[.ttl].map { "\(change.name.shellWord) after \($0)" } : nil
@@ -125,6 +128,27 @@ struct SetRuleCommand: Previewable {
                 "weed: warning: filers keep their logs in the default collection, and hang once it "
                     + "has reached a quota; if you run one, give '' a rule without a quota")
         }
+    }
+
+    /// Makes a dry run, and refuses a bucket's name, for which a rule would do nothing.
+    private func plan(_ changes: [Change]) throws -> [RuleReport] {
+        let planned = try send(changes, isDryRun: true)
+        guard !isForced, let bucket = name.flatMap({ BucketName($0) }), !planned[0].rule.isEmpty,
+            planned[0].collections?.isEmpty != false
+        else { return planned }
+        let names = try AdminSession.with(admin.masters) { cluster async throws(CommandFailure) in
+            try await cluster.volumes(collection: bucket.namesCollection)
+        }
+        guard !names.isEmpty else { return planned }
+        let flags = fields.map { " -\($0.field.rawValue)=\($0.value.shellWord)" }.joined()
+        let command = PrintedCommand.weed(
+            "bucket set \(bucket)\(flags)",
+            master: admin.masters.isGiven ? admin.masters.argument : nil)
+        throw CommandFailure(
+            Terminal.line(
+                "\(bucket) is a bucket, whose collection is \(bucket.dataCollection), so this rule "
+                    + "would not apply to it: run \(command), or add -force if you mean an ordinary "
+                    + "collection"))
     }
 
     private func send(_ changes: [Change], isDryRun: Bool) throws -> [RuleReport] {
@@ -162,7 +186,7 @@ struct SetRuleCommand: Previewable {
 }
 
 extension CollectionRule.Field {
-    fileprivate var help: String {
+    var help: String {
         switch self {
         case .replication: "Replication of uploads that name none, such as 001."
         case .ttl: "TTL of uploads that name none, such as 30d. Asks for confirmation."

@@ -33,7 +33,27 @@ struct RuleSurvey {
     /// Returns the rules, each with the surveyed collections to which it applies.
     func reports(of rules: [CollectionRule]) -> [RuleReport] {
         let covered = Dictionary(grouping: collections, by: \.state.rule?.name)
-        return rules.map { RuleReport($0, collections: covered[$0.name]?.map(report) ?? []) }
+        let buckets = rules.contains(where: \.isPattern) ? view.topology.catalog.buckets.all : []
+        return rules.map { rule in
+            var one = RuleReport(rule, collections: covered[rule.name]?.map(report) ?? [])
+            one.warning = misnamingWarning(rule, patternsAmong: buckets)
+            return one
+        }
+    }
+
+    /// Returns a warning about a rule that matches the name of a bucket, but not its collection.
+    private func misnamingWarning(_ rule: CollectionRule, patternsAmong buckets: [BucketName])
+        -> String?
+    {
+        let table = view.topology.catalog.buckets
+        let candidates = rule.isPattern ? buckets : BucketName(rule.name.text).map { [$0] } ?? []
+        let missed = candidates.first {
+            rule.matches($0.description) && !rule.matches($0.dataCollection)
+                && !table[$0].names.isEmpty
+        }
+        guard !rule.isEmpty, let missed else { return nil }
+        return "this rule does not apply to bucket \(missed), whose collection is "
+            + missed.dataCollection
     }
 
     /// Reports one collection.
@@ -57,6 +77,7 @@ struct RuleSurvey {
     /// Returns a warning if volumes are less protected than the author of a rule may expect.
     func warning(about rule: CollectionRule, defaultReplication: ReplicaPlacement) -> String? {
         let all = [
+            misnamingWarning(rule, patternsAmong: view.topology.catalog.buckets.all),
             bucketWarning(rule), replicationWarning(rule),
             encodingWarning(rule, defaultReplication),
         ].compactMap(\.self)
@@ -140,20 +161,35 @@ struct RuleSurvey {
     /// Notes the collections that have reached their quota; that is no fault, because the operator
     /// has set it.
     func issues(_ advice: Advice) -> [HealthIssue] {
-        let full = quotas.filter(\.state.isOverQuota)
-        guard let first = full.first?.state.rule?.name.text else { return [] }
-        let reasons = full.map { name, state, quota in
-            "\(name.shellWord): \(Quantity.size(state.bytes)) of \(Quantity.size(quota))"
+        let table = view.topology.catalog.buckets
+        let all = quotas.filter(\.state.isOverQuota)
+        let full = all.filter { table.owner(of: $0.name) == nil }
+        let buckets = all.compactMap { one in table.owner(of: one.name).map { ($0, one) } }
+        func use(_ state: CollectionState, _ quota: UInt64) -> String {
+            "\(Quantity.size(state.bytes)) of \(Quantity.size(quota))"
         }
-        let raise = "weed collection set -quota=<size> -master=\(advice.master.shellWord) "
-        return [
-            HealthIssue(
-                .note, "\(Advice.count(full.count, "collection", "has", "have")) reached the quota",
-                reasons: reasons.limited,
-                remedy: "New files are refused there. Delete files, or raise the quota: "
-                    + "`\(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`"
-            ).prominent
-        ]
+        var issues: [HealthIssue] = []
+        if let first = buckets.first?.0 {
+            issues.append(
+                HealthIssue(
+                    .note,
+                    "\(Advice.count(buckets.count, "bucket", "has", "have")) reached the quota",
+                    reasons: buckets.map { "\($0): \(use($1.state, $1.quota))" }.limited,
+                    remedy: "Puts are refused there. Delete objects, or raise the quota: "
+                        + advice.command("bucket set -quota=<size> \(first)")))
+        }
+        if let first = full.first?.state.rule?.name.text {
+            let raise = "weed collection set -quota=<size> -master=\(advice.master.shellWord) "
+            issues.append(
+                HealthIssue(
+                    .note,
+                    "\(Advice.count(full.count, "collection", "has", "have")) reached the quota",
+                    reasons: full.map { "\($0.name.shellWord): \(use($0.state, $0.quota))" }
+                        .limited,
+                    remedy: "New files are refused there. Delete files, or raise the quota: "
+                        + "`\(raise)\(first.hasPrefix("-") ? "-- " : "")\(first.shellWord)`"))
+        }
+        return issues.map(\.prominent)
     }
 
     func write(to text: inout MetricsText) {

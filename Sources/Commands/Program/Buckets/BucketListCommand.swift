@@ -13,7 +13,7 @@ struct BucketListCommand: Runnable {
               weed bucket list
 
             The command reads every name, so its time grows with the number of objects. It counts neither \
-            replicas nor unfinished uploads; `weed collection list` shows the space on disk.
+            replicas nor unfinished uploads; `weed bucket info` shows the space on disk.
             """, BucketListCommand.init)
 
     private let admin: AdminFlags

@@ -14,12 +14,44 @@ import Sockets
 /// Runs the work of a `weed bucket` command, which reaches the cluster as a gateway does.
 struct BucketSession: BucketAccess {
     static let group = Command(
-        "bucket", "Maintain S3 buckets.",
+        "bucket", "Create, inspect, configure and repair S3 buckets.",
         commands: [
-            BucketListCommand.command, BucketLifeCommand.create, BucketLifeCommand.delete,
+            BucketListCommand.command, BucketInfoCommand.command, BucketSetCommand.create,
+            BucketSetCommand.set, BucketDeleteCommand.command,
             BucketRepairCommand.check, BucketRepairCommand.undelete, SweepCommand.command,
             BucketRewindCommand.command, BucketHistoryCommand.command,
-        ])
+        ],
+        absent: [
+            "quota": "use `weed bucket set <bucket> -quota=<size>`",
+            "set-quotas": "use `weed bucket set <bucket> -quota=<size>`",
+            "replication": "use `weed bucket set <bucket> -replication=001`",
+            "public": publicAdvice, "anonymous": publicAdvice, "policy": publicAdvice,
+            "allow": "use `weed key create <name> -bucket=<bucket>`",
+            "backup": "use `weed backup -dir=<directory> -bucket=<bucket>`",
+            "restore": "use `weed restore -dir=<backup> -bucket=<bucket>`",
+            "export": "use `weed export -bucket=<bucket> -o=<directory>/`",
+        ]
+    ).accepting([
+        "ls": BucketListCommand.command, "du": BucketListCommand.command,
+        "stat": BucketInfoCommand.command, "stats": BucketInfoCommand.command,
+        "status": BucketInfoCommand.command, "show": BucketInfoCommand.command,
+        "get": BucketInfoCommand.command, "describe": BucketInfoCommand.command,
+        "add": BucketSetCommand.create, "make": BucketSetCommand.create,
+        "mb": BucketSetCommand.create, "new": BucketSetCommand.create,
+        "update": BucketSetCommand.set, "edit": BucketSetCommand.set,
+        "configure": BucketSetCommand.set, "rb": BucketDeleteCommand.command,
+        "rm": BucketDeleteCommand.command, "remove": BucketDeleteCommand.command,
+    ])
+
+    private static let publicAdvice = "use `weed bucket set <bucket> -public`"
+
+    /// Returns the bucket of an argument, or throws with the name that was probably meant.
+    static func bucket(_ text: String) throws(UsageError) -> BucketName {
+        if let name = BucketName(text) { return name }
+        let last = text.split(separator: "/").last.flatMap { BucketName(String($0)) }
+        let meant = CollectionKind(text).bucket ?? last
+        throw UsageError(BucketName.rule + (meant.map { "; did you mean \($0)?" } ?? ""))
+    }
 
     let link: ClusterLink.OnLoop
     private let cache: BucketCache
@@ -81,7 +113,7 @@ struct BucketSession: BucketAccess {
     func run<Value: Sendable>(
         in name: String, _ body: @escaping @Sendable (BucketHandle) async throws -> Value
     ) throws -> Value {
-        guard let name = BucketName(name) else { throw UsageError(BucketName.rule) }
+        let name = try Self.bucket(name)
         return try run { try await body(BucketHandle(name, link, cache)) }
     }
 }
