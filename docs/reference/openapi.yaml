@@ -2337,7 +2337,15 @@ components:
         encodedSurvive: {$ref: "#/components/schemas/Protection"}
         survives: {type: string, description: "With `-eachDisk`: the losses that all data survives, in words."}
         hasOneDiskLeft: {type: boolean, description: "With `-eachDisk`: present if just one of the disks works."}
-        buckets: {type: integer, description: "The S3 buckets. This and the next three are absent without buckets and gateways."}
+        buckets: {type: integer, description: "The S3 buckets. This and the next four are absent without buckets and gateways."}
+        bucketSummary:
+          type: object
+          description: The protection of the buckets; absent without any.
+          required: [stored, affected, otherVolumes]
+          properties:
+            stored: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: "The buckets by their weakest data, the weakest first."}
+            affected: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: The buckets that are unreadable or lack copies.}
+            otherVolumes: {type: array, items: {$ref: "#/components/schemas/CopyCount"}, description: The connected volumes outside of buckets.}
         bucketsWithoutSpare: {type: integer, description: The buckets whose writes can stop while one server is off.}
         gateways: {type: array, items: {type: string}, description: "Up to 256 S3 gateways that have reported within 20 s."}
         gatewayServers: {type: array, items: {$ref: "#/components/schemas/GatewayServer"}}
@@ -2397,6 +2405,13 @@ components:
           description: "`attention` means that a directory has a problem."
         version: {type: string, description: Such as `0.6.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
+    BucketGroup:
+      type: object
+      required: [form, buckets, examples]
+      properties:
+        form: {type: string, description: "What the buckets have in common, in words, such as `2 copies`."}
+        buckets: {type: integer}
+        examples: {type: array, items: {type: string}, description: The names of up to eight.}
     GatewayServer:
       type: object
       description: An S3 gateway that is running, or has been within a day.
@@ -3009,7 +3024,7 @@ components:
         writableVolumes: {type: integer}
         neverEncode: {type: boolean, description: Present if the collection is exempt from automatic encoding.}
         replacedPattern: {$ref: "#/components/schemas/ReplacedPattern"}
-        warning: {type: string, description: "In the response to a change, the protection that existing volumes lack, or that the rule's encodes will give up."}
+        warning: {type: string, description: "In the response to a change, the protection that existing volumes lack, or that the rule's encodes will give up. In any response, a bucket whose name the rule matches instead of its collection."}
         shards: {type: string}
         collections:
           type: array

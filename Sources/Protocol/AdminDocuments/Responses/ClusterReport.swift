@@ -158,6 +158,7 @@ package struct ClusterReport: Sendable, Codable {
     package var hasOneDiskLeft: Bool?
     /// The number of buckets, and of those that take no writes while some server is off.
     package var buckets, bucketsWithoutSpare: Int?
+    package var bucketSummary: BucketSummary?
     /// The addresses of the S3 gateways that have reported recently.
     package var gateways: [String]?
     package var gatewayServers: [GatewayEntry]?
