@@ -22,7 +22,14 @@ extension ClusterReport {
         }
         if isHealthy {
             let counts = copies.map(CopyCount.actual) ?? Quantity.count(volumes ?? 0, "volume")
-            parts.insert("Cluster is healthy: \(counts).", at: 0)
+            parts.insert(
+                Terminal.line("Cluster is healthy: \(bucketSummary?.text ?? counts)."), at: 0)
+        } else {
+            let affected = (bucketSummary?.affected ?? []).map {
+                let count = Quantity.count($0.buckets, "bucket is", "buckets are")
+                return Terminal.line("\(count) \($0.form): \($0.names)")
+            }
+            parts.insert(affected.joined(separator: "\n"), at: 0)
         }
         parts.append(totals.map(Terminal.line).joined(separator: "\n"))
         let tables = [
@@ -52,6 +59,9 @@ extension ClusterReport {
             let limited = bucketsWithoutSpare ?? 0
             let limit = " (writes to \(limited) can stop while one server is off)"
             lines.append("Buckets:         \(buckets)\(limited > 0 ? limit : "")")
+            lines += (bucketSummary?.stored ?? []).map {
+                "                 \($0.form): \($0.names)"
+            }
             lines.append("S3 gateways:     \(gateways.isEmpty ? "none seen" : gateways.listed(8))")
         }
         if let mirror {
@@ -69,6 +79,9 @@ extension ClusterReport {
         }
         if !isHealthy, let copies, !copies.isEmpty {
             lines.append("Configured:      \(CopyCount.configured(copies))")
+        }
+        if isHealthy, bucketSummary != nil, let copies, !copies.isEmpty {
+            lines.append("Volumes:         \(CopyCount.configured(copies)), with those of names")
         }
         if let encodedSurvive {
             let limit = encodedSurvive.limitOfChanges.map { "; \($0)" } ?? ""

@@ -1,3 +1,4 @@
+import AdminDocuments
 import Cluster
 import Master
 import Model
@@ -22,46 +23,31 @@ struct ClusterSummary {
     private(set) var protection: Protection?
     /// The usable space for each setting in use, the one with the most volumes first.
     let usable: [UsableSpace]
+    let buckets: BucketProtection
+
+    /// Describes a healthy cluster, by its buckets if it has any.
+    var verdict: String { buckets.summary?.text ?? CopyCount.actual(copies) }
 
     init(_ leader: ClusterView.LeaderHealth, defaultReplication: ReplicaPlacement) {
         let topology = leader.view.topology
+        buckets = BucketProtection(topology, defaultReplication: defaultReplication)
         let up = topology.servers.values.filter(\.state.isUp)
         disconnected = Set(leader.health.absentServers.map(\.url) + leader.view.awaited)
             .filter { topology.servers.keys(at: $0).isEmpty }.sorted()
         serversUp = up.count
         serversDown = topology.servers.count - up.count + disconnected.count
         freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
-        var byCopies = [Int: Int]()
         var bySetting = [LayoutKey: Int]()
         for layout in topology.shownLayouts {
             let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
-            byCopies[key.replication.copies, default: 0] += layout.volumeCount
             bySetting[key, default: 0] += layout.volumeCount
         }
         if bySetting.isEmpty { bySetting[LayoutKey(replication: defaultReplication)] = 0 }
-        var byRatio: [ShardRatio: (members: Int, volumes: Int)] = [:]
-        var tiered: [Int: Int] = [:]
-        for id in topology.encodedVolumes.keys {
-            guard let volume = topology.encodedVolumes[id], let entry = topology.volumes[id]
-            else { continue }
-            let members = volume.members
-            let own = volume.protection
-            byCopies[topology.layouts[entry.layout].key.replication.copies]? -= 1
-            guard let ratio = volume.ratio else {
-                tiered[members, default: 0] += 1
-                continue
-            }
-            protection = Protection(weakerOf: protection ?? own, own)
-            let sum = byRatio[ratio] ?? (members, 0)
-            byRatio[ratio] = (min(sum.members, members), sum.volumes + 1)
+        copies = CopyTally.all(in: topology) { _ in true }[true]?.counts ?? []
+        for id in topology.encodedVolumes.keys where topology.volumes[id] != nil {
+            guard let volume = topology.encodedVolumes[id], volume.ratio != nil else { continue }
+            protection = Protection(weakerOf: protection ?? volume.protection, volume.protection)
         }
-        let encoded = byRatio.sorted { $0.key.description < $1.key.description }.map {
-            CopyCount(copies: $1.members, volumes: $1.volumes, ratio: $0.description)
-        }
-        let plain = byCopies.filter { $0.value > 0 }.sorted { $0.key < $1.key }
-        copies =
-            plain.map { CopyCount(copies: $0, volumes: $1) } + encoded
-            + tiered.sorted(by: <).map { CopyCount(copies: $0, volumes: $1, isTiered: true) }
         usable = bySetting.sorted {
             $0.value == $1.value ? $0.key.isBefore($1.key) : $0.value > $1.value
         }

@@ -158,7 +158,7 @@ struct HealthIssues {
         var all =
             first + advice.volumes + leader.view.unknownServers + told + unplaced + forecasts
             + RuleSurvey(leader.view).issues(advice) + SpaceIssues(advice: advice).all
-        all += backups + rejoinWarnings(view.masters)
+        all += survey.summary.buckets.issues(advice) + backups + rejoinWarnings(view.masters)
         return all.filter { $0.effect != .note } + all.filter { $0.effect == .note }
     }
 

@@ -16,7 +16,8 @@ struct ReportRoute {
     /// `isLeader` describes the master that the client has asked, because scripts find the leader
     /// by it.
     func reply(_ peers: PeerVersions, isForwarded: Bool, pretty: Bool) -> Reply {
-        let cluster = ClusterView.of(core)
+        var affected = AffectedBuckets()
+        let cluster = ClusterView.of(core) { affected.add($0) }
         let view = cluster.masters
         if let leader = view.shownLeader, cluster.leader == nil {
             // This master knows nothing about volumes, so its report would look healthy.
@@ -41,6 +42,7 @@ struct ReportRoute {
             report.add(survey.leader, peers)
             report.add(BackupHealth(core))
             report.add(survey.summary)
+            report.bucketSummary?.affected = affected.groups(survey.leader)
             report.survives = survey.disks?.survival
         }
         return .document(report, pretty: pretty)
@@ -81,6 +83,7 @@ extension ClusterReport {
         serversUp = summary.serversUp
         serversDown = summary.serversDown
         copies = summary.copies
+        bucketSummary = summary.buckets.summary
         encodedSurvive = summary.protection
         freeBytes = summary.freeBytes
         usable = summary.usable.map {
