@@ -132,6 +132,7 @@ package enum Weed {
                     Terminal.error("weed: \(note)", .warning)
                 }
                 if let server = task as? any ServerRunnable { try TLSSetup.startServer(server) }
+                defer { BucketNameHint.print(for: arguments) }
                 try Omissions.checking(task.run)
             }
             if Terminal.isPipeClosed { return 1 }

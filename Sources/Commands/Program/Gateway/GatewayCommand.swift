@@ -40,7 +40,7 @@ struct GatewayCommand: Runnable, ServerRunnable {
             return ServerProcess.Running(
                 report: {
                     StartReport(StartFacts(process: common), took: $0, listening: context.listening)
-                        .lines + [part.report]
+                        .lines + part.report
                 }, stops: [{ await part.stop() }])
         }.runUntilStopped()
     }

@@ -20,8 +20,8 @@ struct GatewayPart: Sendable {
     private let console: HTTPServer?
     private let reporter: StatusReporter
     private let tasks: [Task<Void, Never>]
-    /// The line for the startup report.
-    let report: String
+    /// The lines for the startup report.
+    let report: [String]
 
     init(
         _ settings: GatewaySettings, _ process: ProcessSettings, _ context: ServerProcess.Context,
@@ -46,6 +46,9 @@ struct GatewayPart: Sendable {
             link, cache, keys: try watch.loadKeys(keys), options: settings.options,
             images: images, transferBytes: settings.transferBytes, logger: logger)
         let meter = RequestMeter()
+        let buckets = StartBuckets(
+            settings.startBuckets, link.on(context.loops.next()), cache, logger)
+        let creation = await buckets.begin()
         func listen(_ handler: any RequestHandler, _ port: Int, _ flag: String)
             async throws(CommandFailure) -> HTTPServer
         {
@@ -65,10 +68,14 @@ struct GatewayPart: Sendable {
         let address = PeerAddress(host: host, port: server.port).http
         let isOpened = flags.bind.map(HostPort.isUnspecified) ?? false
         let consoleAddress = console.map { PeerAddress(host: host, port: $0.port).http }
+        let endpoint = "\(tls.scheme)://\(address)"
         report =
-            "weed: S3 is served at \(tls.scheme)://\(address)"
-            + (isOpened ? ", and on all other addresses of this machine" : "")
-            + (consoleAddress.map { "; its console is at \(tls.scheme)://\($0)" } ?? "")
+            [
+                "weed: S3 is served at \(endpoint)"
+                    + (isOpened ? ", and on all other addresses of this machine" : "")
+                    + (consoleAddress.map { "; its console is at \(tls.scheme)://\($0)" } ?? "")
+            ]
+            + buckets.report(endpoint: endpoint, keyFile: flags.config)
         let loop = context.loops.next()
         close = {
             await cache.awaitCleanups(in: link.on(loop))
@@ -87,6 +94,7 @@ struct GatewayPart: Sendable {
         let upkeep = Upkeep(
             link.on(loop), cache, interval: .seconds(flags.sweepInterval.seconds), logger: logger)
         tasks = [
+            creation,
             loop.spawn { await upkeep.sweep() }, loop.spawn { await upkeep.expire() },
             loop.spawn { await upkeep.recordFailedDeletes() },
             loop.spawn { await upkeep.report(through: reporter) },

@@ -17,6 +17,7 @@ struct GatewayFlags {
     let config, certificate, key: String?
     let domains, origins: String
     let dropsLeadingSlashes: Bool
+    let startBuckets: [String]
     let imageWorkers: Int?
     let transferMemoryMB: Int
     let sweepInterval, sweepWait: Period
@@ -42,6 +43,7 @@ struct GatewayFlags {
             The JSON file with the keys of clients, which is read again when it changes. Default: one \
             key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
             """)
+        startBuckets = StartBuckets.read(flags, prefix: prefix)
         domains = flags.value(
             prefix + "domainName", default: "",
             "Comma-separated domains below which a host names a bucket.")
@@ -95,6 +97,7 @@ struct GatewaySettings: Sendable {
     let flags: GatewayFlags
     let options: GatewayOptions
     let buckets: BucketSettings
+    let startBuckets: [BucketName]
     let imageWorkers: Int
     let transferBytes: UInt64
 
@@ -109,6 +112,7 @@ struct GatewaySettings: Sendable {
         } catch {
             throw UsageError("-\(flags.prefix)allowedOrigins: \(error)")
         }
+        startBuckets = try StartBuckets.checked(flags.startBuckets, prefix: flags.prefix)
         imageWorkers = try ImageSettings.workers(
             flags.imageWorkers, prefix: flags.prefix, least: Self.leastImageWorkers)
         guard Self.transferMegabytes.contains(flags.transferMemoryMB) else {

@@ -93,7 +93,7 @@ enum ComposedServer {
         facts.cluster = master.service.report
         facts.masterHost = master.service.advertisedHost
         return StartReport(facts, took: time, listening: context.listening).lines
-            + [gateway?.report].compactMap(\.self)
+            + (gateway?.report ?? [])
     }
 }
 

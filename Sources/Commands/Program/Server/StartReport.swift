@@ -80,7 +80,9 @@ struct StartReport {
             }
         }
         if let volume = facts.volume { addRecovery(volume.settings, facts) }
-        if let master = facts.master, facts.volume != nil || facts.disks != nil {
+        if let master = facts.master, !master.settings.hasGateway,
+            facts.volume != nil || facts.disks != nil
+        {
             let listensOnAll = ["0.0.0.0", "::", ""].contains(facts.process.bind)
             let target = listensOnAll ? host : StartReport.bracketed(facts.process.bind)
             let address = "\(target):\(master.ports.http)"
