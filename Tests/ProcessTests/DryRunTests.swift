@@ -14,7 +14,8 @@ import Testing
         "backup verify", "index stats", "index list", "index get", "index verify", "config service",
         "config server", "config master", "config volume", "completion bash", "completion zsh",
         "completion fish", "mirror run", "mirror status", "tier list", "s3", "config s3",
-        "bucket list", "bucket history",
+        "bucket history",
+        "bucket list", "bucket info", "key list",
     ]
 
     private let cluster: AdminCluster
@@ -85,6 +86,7 @@ import Testing
         let deleted = try cluster.upload("deleted", "-collection=a -replication=001")
         let lost = try cluster.upload("lost", "-collection=c")
         try run("backup -dir=\(root)/backup")
+        for name in ["a", "b"] { try run("key create \(name) -admin -config=\(root)/s3.json") }
         try run("delete \(deleted)")
         try run("collection delete -yes c")
         try expectNoChange {
@@ -175,6 +177,12 @@ import Testing
         try preview("bucket undelete", "-within=1h pics", says: "no bucket pics", code: 1)
         try preview("bucket rewind", "-within=1h pics", says: "no bucket pics", code: 1)
         try preview("bucket create", "pics", says: "would be created")
+        try preview("bucket create", "-quota=1GB -public pics", says: "would get -quota=1GB")
+        try preview("bucket set", "-quota=1GB pics", says: "no bucket pics", code: 1)
+        let keys = "-config=\(root)/s3.json"
+        try preview("key create", "\(keys) -bucket=pics c", says: "Write:pics")
+        try preview("key rotate", "\(keys) a", says: "would be replaced")
+        try preview("key delete", "\(keys) a", says: "would be deleted")
         // Tests/System/s3/s3_disks.py has the dry run that needs a dead disk.
         try preview("volume degrade", "", says: "only for a server with -eachDisk", code: 1)
         try preview("volume decode", "1", says: "nothing would be changed")

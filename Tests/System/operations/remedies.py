@@ -90,10 +90,10 @@ def table(*_):
     missing = {words: name for words, name in remedy_table.printable().items() if words not in remedy_table.listed()}
     check(not missing, f"docs/reference/remedies.md lacks {missing}")
     check(None not in remedy_table.listed(), "docs/reference/remedies.md has a command that does not exist")
-    for script in "storage_remedies", "backup_advice", "mirror_remedies", "s3", "s3_disks", "s3_mirror", "s3_status":
+    for script in "storage_remedies", "backup_advice", "mirror_remedies", "s3", "s3_admin", "s3_disks", "s3_mirror", "s3_status":
         importlib.import_module(script)
     check(remedy_table.unfollowed([{"volume repair"}, {"version"}], "remedies") == [{"version"}], "a row without a scenario is not noticed")
-    for page, heading, column, *scripts in (("reference/remedies.md", "Commands", 0, "remedies", "storage_remedies", "s3", "s3_disks", "s3_status"),
+    for page, heading, column, *scripts in (("reference/remedies.md", "Commands", 0, "remedies", "storage_remedies", "s3", "s3_admin", "s3_disks", "s3_status"),
                                             ("operations/backup.md", "What the suggested commands do", 1, "backup_advice"),
                                             ("operations/mirror.md", "What the printed commands do", 1, "mirror_remedies", "s3_mirror")):
         check(rows := remedy_table.rows(page, heading, column), f"docs/{page} has no table of remedies")
