@@ -191,6 +191,7 @@ def full() -> list[Step]:
             "s3-drills": "Tests/System/s3/s3_drills.py --only dead_disk,replaced_disk,full,frozen,all_replicas,readiness,first_puts",
             "s3-disks": "Tests/System/s3/s3_disks.py --only refusals,processes,swaps,mirror,odd_disks,conversion,growth,late_master",
             "s3-mirror": "Tests/System/s3/s3_mirror.py --only takeover,snapshot",
+            "s3-admin": "Tests/System/s3/s3_admin.py --only key_file,hints,generations,one_line",
             "s3-rules": "Tests/System/s3/s3_rules.py --only replication,quota",
             "s3-status": "Tests/System/s3/s3_status.py --only logs,missing,given_up,key_file,twins,conditions,pages",
             "s3-safety": "Tests/System/s3/s3_safety.py --only key_file,uploads,downloads,listings,thumbnails,logs",
