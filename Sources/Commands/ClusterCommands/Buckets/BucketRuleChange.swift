@@ -99,9 +99,9 @@ package struct BucketRuleChange: Sendable {
             if let wanted, !changed.isEmpty {
                 try await cluster.checkUnlocked()
                 let old = Set(changed.map(\.replication)).sorted().listed()
-                let size = changed.reduce(UInt64(0)) { $0 + ($1.members.first?.size ?? 0) }
+                let volumes = Quantity.count(changed.count, "volume")
                 dataChange =
-                    "\(Quantity.size(size)) of existing data would go from replication \(old) to "
+                    "its data in \(volumes) would go from replication \(old) to "
                     + "\(wanted), which keeps \(Quantity.count(wanted.copies, "copy", "copies"))"
             }
             if wanted != nil, state.data.contains(where: \.hasBase) {

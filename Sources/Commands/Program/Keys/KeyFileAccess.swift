@@ -19,6 +19,7 @@ struct KeyFileAccess {
     private let hasOptions: Bool
 
     init(_ flags: FlagReader) {
+        flags.table("s3")
         flags.accept("file", for: Self.flag)
         given = flags.path(
             Self.flag, or: "config",

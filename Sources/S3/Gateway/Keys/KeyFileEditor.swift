@@ -86,7 +86,7 @@ package struct KeyFileEditor {
         guard chosen.isEmpty else { return chosen }
         let wanted =
             word.shellWord + (accessKey.map { " with the access key \($0.shellWord)" } ?? "")
-        throw Invalid("it has no key \(wanted): see `weed key list`")
+        throw Invalid("it has no key \(wanted)")
     }
 
     // MARK: Edits
@@ -100,13 +100,12 @@ package struct KeyFileEditor {
         else { throw Invalid("a key's name has 1 to \(Self.nameLimit) bytes, on one line") }
         guard name != Identity.nobody.name else {
             throw Invalid(
-                "the name \(name) stands for unsigned requests: choose another, or use "
-                    + "`weed bucket set <bucket> -public`")
+                "the name \(name) stands for unsigned requests: choose another, or make a bucket public"
+            )
         }
         guard !rows.contains(where: { $0.key.name == name }) else {
             throw Invalid(
-                "it has a key \(name.shellWord) already: choose another name, or replace its "
-                    + "secret with `weed key rotate \(name.shellWord)`")
+                "it has a key \(name.shellWord) already: choose another name, or rotate that key")
         }
         try requireUnused(key)
         let fields =
@@ -216,7 +215,7 @@ package struct KeyFileEditor {
 
     private static let entangled = Invalid(
         "its entries repeat or contradict each other, so that this change would have other effects: "
-            + "`weed config` names them")
+            + "the gateway's log names them")
 
     /// Takes over an edit that has added a working key, and changed at most the `old` one.
     private mutating func adopt(_ edited: Self, adding key: Credential, replacing old: String?)
