@@ -59,10 +59,11 @@ extension ClusterReport {
             let limited = bucketsWithoutSpare ?? 0
             let limit = " (writes to \(limited) can stop while one server is off)"
             lines.append("Buckets:         \(buckets)\(limited > 0 ? limit : "")")
-            lines += (bucketSummary?.stored ?? []).map {
-                "                 \($0.form): \($0.names)"
-            }
             lines.append("S3 gateways:     \(gateways.isEmpty ? "none seen" : gateways.listed(8))")
+            for (index, group) in (bucketSummary?.stored ?? []).enumerated() {
+                let label = index == 0 ? "Bucket data:     " : "                 "
+                lines.append("\(label)\(group.form): \(group.names)")
+            }
         }
         if let mirror {
             var status = MirrorStatus()
@@ -81,7 +82,8 @@ extension ClusterReport {
             lines.append("Configured:      \(CopyCount.configured(copies))")
         }
         if isHealthy, bucketSummary != nil, let copies, !copies.isEmpty {
-            lines.append("Volumes:         \(CopyCount.configured(copies)), with those of names")
+            lines.append(
+                "Volumes:         \(CopyCount.configured(copies)), including the buckets' names")
         }
         if let encodedSurvive {
             let limit = encodedSurvive.limitOfChanges.map { "; \($0)" } ?? ""

@@ -38,7 +38,9 @@ struct ClusterSummary {
         serversDown = topology.servers.count - up.count + disconnected.count
         freeBytes = up.flatMap(\.diskSpace.values).reduce(UInt64(0)) { $0.saturatingAdd($1.free) }
         var bySetting = [LayoutKey: Int]()
-        for layout in topology.shownLayouts {
+        // No upload chooses the setting of a bucket's names.
+        for layout in topology.shownLayouts where !CollectionKind(layout.key.collection).holdsNames
+        {
             let key = LayoutKey(replication: layout.key.replication, diskType: layout.key.diskType)
             bySetting[key, default: 0] += layout.volumeCount
         }

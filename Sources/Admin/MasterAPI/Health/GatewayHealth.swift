@@ -104,7 +104,8 @@ struct GatewayHealth {
             reasons: sets.enumerated().map { "set \($0 + 1): \($1.listed(8))" }.limited,
             remedy:
                 "A key that you have revoked may still work on some of them. Give all gateways the same key "
-                + "file, which they read by themselves, and the same values of the variables in it."
+                + "file, which they read by themselves, and the same values of the variables in it. "
+                + "`weed key` changes the file of one machine only."
         )
     }
 
