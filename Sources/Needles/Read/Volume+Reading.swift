@@ -58,10 +58,11 @@ extension Volume {
     /// Like ``read(_:cookie:includeDeleted:)``, which loads up to 1 MiB from shards into memory.
     ///
     /// With `streamsBase`, every large needle stays in its shards, at the cost of reading it twice.
-    /// With `acceptsOutdated`, a key that ``mayBeOutdated(_:)`` is read anyway.
+    /// With `acceptsOutdated`, a key that ``mayBeOutdated(_:)`` is read anyway. A local record of up
+    /// to `loadedSize` bytes comes in memory, so that a caller who wants all of it reads it once.
     package func read(
         _ key: NeedleKey, cookie: UInt32, includeDeleted: Bool = false, streamsBase: Bool,
-        acceptsOutdated: Bool = false, extent: ReadExtent = .whole
+        acceptsOutdated: Bool = false, extent: ReadExtent = .whole, loadedSize: UInt64 = 0
     ) throws(NeedleError) -> StoredNeedle? {
         guard let (generation, entry) = try locateRepairing(key, onlyCurrent: !acceptsOutdated),
             includeDeleted || !entry.isDeleted
@@ -77,7 +78,8 @@ extension Volume {
                 needle = described
             } else {
                 needle = try data.read(
-                    key, entry, streamsBase: streamsBase,
+                    key, entry, inMemory: entry.size <= loadedSize && !data.isInBase(entry),
+                    streamsBase: streamsBase,
                     extent: sufficient(extent, for: key, in: data), for: self)
             }
             return try isReadable(needle, cookie, entry, in: generation.data) ? needle : nil
@@ -86,7 +88,7 @@ extension Volume {
             if error.isBaseUnreachable, hasReplaced(generation.data) {
                 return try read(
                     key, cookie: cookie, includeDeleted: includeDeleted, streamsBase: streamsBase,
-                    acceptsOutdated: acceptsOutdated, extent: extent)
+                    acceptsOutdated: acceptsOutdated, extent: extent, loadedSize: loadedSize)
             }
             if case .io(let reason) = error, !entry.isDeleted, !generation.data.isInBase(entry) {
                 let file = Recovery.DamagedFile(cookie: cookie, offset: entry.offset, found: reason)

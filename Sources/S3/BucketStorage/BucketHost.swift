@@ -15,6 +15,8 @@ package final class BucketHost: Sendable {
 
     /// The number of deletes of one request that share a sync.
     private static let deleteWindow = 64
+    /// The most bytes that a chunk's record has besides its data.
+    private static let fieldBytes: UInt64 = 64
     private static let markerLifetime = Duration.milliseconds(20)
 
     package let indexes: OrderedIndexes
@@ -266,7 +268,8 @@ package final class BucketHost: Sendable {
                 return try volume.read(
                     key, cookie: cookie, includeDeleted: true, streamsBase: false,
                     acceptsOutdated: true,
-                    extent: .parts)?.bytes(at: offset, count: count)
+                    extent: .parts, loadedSize: count + Self.fieldBytes)?.bytes(
+                        at: offset, count: count)
             } catch  where volume.isDamage(error, of: key) {
                 throw BucketError(.failed, "\(error)")
             }
