@@ -79,6 +79,7 @@ def disaster(lab, random):
     if missing := [name for name in ("rclone", "restic") if not shutil.which(name)]:
         return skip("s3-rewind disaster", f"it needs {', '.join(missing)}")
     lab.start(3, 3, ["-defaultReplication=002", "-vacuumIntervalSeconds=2", "-vacuumDelaySeconds=86400"])
+    lab.keys(creator=["Create", "Read", "List"])
     s3 = S3(lab.gateway().port)
     s3.put("tree"), s3.put("backups")
     tree = Path(shutil.copytree(ROOT / "docs", lab.base / "tree"))
@@ -91,12 +92,16 @@ def disaster(lab, random):
     paths = [f"{bucket}/{name}" for bucket in ("tree", "backups") for name in s3.names(bucket)]
     random.shuffle(paths)
 
-    def spoil(path):
+    def spoil(path, job=s3, results=(204, 200)):
         # The tree is only overwritten, so that no delete holds back the vacuum of its names.
         if path.startswith("backups/") and len(path) % 2:
-            s3.expect(204, "DELETE", path)
+            job.expect(results[0], "DELETE", path)
         else:
-            s3.put(path, b"junk")
+            job.expect(results[1], "PUT", path, b"junk")
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda path: spoil(path, S3(s3.port, "creator"), ["AccessDenied"] * 2), paths))
+    lab.tool(*rclone, "check", "--download", tree, ":s3:tree"), lab.tool(*restic, "check", "--read-data")
 
     # The first server misses the time of the rewind, and the second a part of the job.
     first, second, _ = sorted(lab.servers, key=lambda server: server.address)
@@ -184,6 +189,7 @@ def losses(lab, _):
     s3.put("pics/b", b"junk")
     lab.run("bucket rewind -dryRun", before, "pics", code=1, says='"a": cannot be brought back')
     check([row["state"] for row in lab.json("history", "pics", "a")] == ["lost", "current"], "the history offers vacuumed data")
+    check(lab.rewind("-dryRun", f"-to={lab.json('info', 'pics')['rewindsTo']}", "pics") == {"b": "restored"}, "info names a time with losses, or too late a time")
     check(lab.rewind(before, "pics", code=1) == {"a": "lost", "b": "restored"}, "the loss is not named")
     check((s3.get("pics/a"), s3.get("pics/b")) == (b"junk", b"b"), "a loss has changed an object, or kept another from returning")
     lab.vacuum("s3names_")

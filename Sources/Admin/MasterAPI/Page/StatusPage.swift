@@ -147,7 +147,7 @@ enum StatusPage {
         if page.healthIssues.allSatisfy({ $0.effect == .note }) {
             page.verdict =
                 volumes.isEmpty
-                ? "Ready for the first file" : "Healthy: \(CopyCount.actual(summary.copies))"
+                ? "Ready for the first file" : "Healthy: \(summary.verdict)"
         } else {
             page.verdict = "The cluster needs attention"
         }

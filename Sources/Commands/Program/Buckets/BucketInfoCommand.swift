@@ -63,6 +63,10 @@ struct BucketInfoCommand: Runnable {
         }
         facts += Self.facts(of: storage) + Self.settings(storage.report)
         if let documents = found?.1 { facts += Self.facts(of: documents) }
+        if found != nil {
+            let reach = Result { try session.run(in: name) { try await RewindReach(of: $0) } }
+            facts.append(Self.fact(of: reach))
+        }
         let lines = facts.compactMap { fact in
             fact.text.map {
                 Terminal.line(
@@ -109,6 +113,17 @@ struct BucketInfoCommand: Runnable {
                 if let protection { $0.field("survives", document: protection) }
             },
         ]
+    }
+
+    private static func fact(of reach: Result<RewindReach, any Error>) -> Fact {
+        switch reach {
+        case .success(let reach):
+            let time = Moment(notBefore: reach.earliest).description
+            return Fact("Rewinds to", time + (reach.isSinceCreation ? ", its creation" : "")) {
+                $0.field("rewindsTo", time)
+            }
+        case .failure(let error): return Fact("Rewinds to", "unknown: \(error)") { _ in }
+        }
     }
 
     private static func settings(_ report: RuleReport?) -> [Fact] {

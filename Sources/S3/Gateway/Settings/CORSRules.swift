@@ -82,7 +82,8 @@ struct CORSRules: Sendable {
     /// Returns the headers of the first rule that allows a request, or its preflight.
     func headers(for call: S3Call) -> [ObjectHeader]? {
         // As at S3, the method that a request asks about counts before its own, also outside a preflight.
-        let method = call.sentHeaders["access-control-request-method"] ?? call.http.method.description
+        let method =
+            call.sentHeaders["access-control-request-method"] ?? call.http.method.description
         let asked = call.sentHeaders["access-control-request-headers"]?.lowercased().listItems ?? []
         // No request may have more headers than the limit, which also bounds the matching.
         guard let origin = call.sentHeaders["origin"], asked.count <= Fields.limit,
