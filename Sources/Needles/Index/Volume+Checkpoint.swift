@@ -135,13 +135,19 @@ extension Volume {
 
     func sync(_ data: DataFile) throws(NeedleError) {
         try requireNoLostSync()
+        var lostEpoch: DiskError?
+        do throws(DiskError) { try syncReplicaFile() } catch { lostEpoch = error }
         do throws(DiskError) {
-            try syncReplicaFile()
             try data.file.sync()
         } catch {
             noteLostSync(error)
             throw NeedleError(error)
         }
+        guard let lostEpoch else { return }
+        // No record is lost, and memory has the replica file, so writing that again lifts the fault.
+        FailedAppend.record(
+            at: state.withLock { $0.end }, in: self, "writing failed (\(lostEpoch))")
+        throw NeedleError(lostEpoch)
     }
 
     /// Stops changes and checkpoints after a failed sync that may have included published records.

@@ -148,6 +148,31 @@ import Testing
         again.close()
     }
 
+    @Test func aSyncThatMeetsALostReplicaFileNeedsNoRestart() throws {
+        let (disk, bench, volume) = try make()
+        var file = ReplicaFile(directory: 1, wasActive: true)
+        file.hasUsedEpochs = true
+        file.epoch = 7
+        disk.fail(.write, ".replica", code: EIO)
+        #expect(throws: NeedleError.self) {
+            try volume.updateReplicaFile {
+                $0 = file
+                return false
+            }
+        }
+        disk.heal()
+        #expect(throws: NeedleError.self) {
+            try volume.sync(volume.state.withLock { $0.generation.data })
+        }
+        #expect(volume.info.isReadOnly)
+        while FailedAppend.tick(volume) { try volume.settle() }
+        #expect(ReplicaFile(reading: bench.paths, on: disk, lastAppend: .max) == file)
+        try volume.put(50, [1])
+        try volume.checkpoint()
+        try check(volume)
+        volume.close()
+    }
+
     @Test func aVolumeThatCannotBeSyncedIsNotCreated() throws {
         let disk = FaultyDisk()
         let bench = Bench(disk: disk)
