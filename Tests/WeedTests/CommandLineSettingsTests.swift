@@ -42,7 +42,7 @@ struct CommandLineSettingsTests {
         let command = try Line.read(VolumeCommand.self, ["volume", "-dir=/v"])
         let (process, volume) = try command.settings()
         #expect(volume.directories == [.init(path: "/v", maxVolumes: -1, diskType: "")])
-        #expect(volume.ports == (8080, 18_080, 0))
+        #expect(volume.ports == VolumePorts(http: 8080, grpc: 18_080, readOnly: 0))
         #expect(volume.masters.addresses == ["localhost:9333"] && !volume.masters.isGiven)
         #expect(volume.fileSizeLimit == 256 << 20)
         #expect(volume.readMode == .proxy)
@@ -82,7 +82,7 @@ struct CommandLineSettingsTests {
                 .init(path: "/b", maxVolumes: 0, diskType: "hdd"),
             ])
         #expect(volume.masters.masters.map(\.long) == ["m1:9333.19333", "m2:9334.1234"])
-        #expect(volume.ports == (2, 3, 4))
+        #expect(volume.ports == VolumePorts(http: 2, grpc: 3, readOnly: 4))
         #expect(volume.publicURL == "e.org:80")
         #expect(volume.id == "one")
         #expect((volume.dataCenter, volume.rack) == ("dc", "r"))

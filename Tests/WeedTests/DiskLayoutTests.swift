@@ -20,7 +20,7 @@ import Testing
         ).disks
         let second = try #require(layout).settings(at: 1)
         #expect(second.directories == [.init(path: "/absent/b", maxVolumes: 4, diskType: "")])
-        #expect(second.ports == (8081, 18081, 7001))
+        #expect(second.ports == VolumePorts(http: 8081, grpc: 18081, readOnly: 7001))
         #expect(second.publicURL == "two:80")
         #expect(second.minFreeSpace == .bytes(2 << 30))
         #expect(second.maintenanceBytesPerSecond == 50 << 20)

@@ -11,6 +11,8 @@ package struct BucketList {
         let name: BucketName
         let count: (objects: UInt64, isExact: Bool)?
         let bytes: UInt64
+        /// Whether no data volume is out of reach, whose bytes the leader would not know.
+        let hasAllBytes: Bool
         let limit: UInt64?
         let isOverQuota: Bool
 
@@ -49,6 +51,11 @@ package struct BucketList {
             return Row(
                 name: name, count: counts.count(of: name, in: view),
                 bytes: states[collection]?.bytes ?? 0,
+                hasAllBytes: topology.catalog.buckets[name].data.allSatisfy {
+                    ReplicaSet(includingShards: $0, in: topology).map {
+                        !$0.isLive || !$0.responsive.isEmpty
+                    } ?? true
+                },
                 limit: topology.catalog.rules.rule(for: collection)?.quotaBytes,
                 isOverQuota: states[collection]?.isOverQuota == true)
         }
@@ -67,7 +74,9 @@ package struct BucketList {
             columns: [
                 Column("Bucket", "name", by: \.name.description, title),
                 Column("Objects", "objects", number: { $0.count?.objects ?? 0 }, \.objects),
-                Column("Size", "size", number: \.bytes) { "\(Quantity.size($0.bytes))" },
+                Column("Size", "size", number: \.bytes) {
+                    "\($0.hasAllBytes ? "" : "at least ")\(Quantity.size($0.bytes))"
+                },
                 Column("Quota", "quota", number: { UInt64(min($0.share, 1e6) * 10_000) }, \.quota),
                 Column("Survives") { row in
                     let remark: HTML = "<small>Writes can stop while a server is off.</small>"

@@ -11,6 +11,7 @@
     flags       the console is off by default, and bad flags are refused
     status      the status page of a lone server begins with its buckets, and fits into two screens
     survival    that page follows a bucket through the loss of its servers
+    slashes     keys that a gateway cannot reach are not confused with others, and a new folder replaces nothing
 
 The binary is WEED_BINARY. The servers use free ports on loopback.
 """
@@ -438,7 +439,23 @@ def survival(lab, _):
         lab.wait(text, lambda text=text: text in lab.request(lab.leader().port, "/").body.decode().partition('data-label="Survives">')[2].partition("</td>")[0])
         if lab.servers:
             lab.stop(lab.servers[0])
+    page = lab.request(lab.leader().port, "/").body.decode()
+    check("at least" in page.partition('data-label="Size"')[2].partition("</td>")[0] and "namesUnavailable" not in page, "the page misstates an unreachable bucket")
+
+
+def slashes(lab, _):
+    tab, s3 = lab.open("-dropLeadingSlashes")
+    exact = S3(lab.gateway().port)
+    exact.put("pics//x"), exact.put("pics/kept"), exact.put("pics/m/", b"content")
+    tab.sign_in("admin")
+    tab.go("/pics//")
+    tab.sees("cannot reach names that begin with a slash")
+    tab.go("/pics/")
+    tab.click("New folder")
+    tab.enter("dialog input", "m")
+    tab.wait("location.hash.endsWith('/m/')")
+    check(s3.get("pics/m/") == b"content", "a new folder has replaced an object")
 
 
 if __name__ == "__main__":
-    run_scenarios("s3-console", __doc__, [brief, http, https, origin, names, failures, admin, large, flags, status, survival], Lab)
+    run_scenarios("s3-console", __doc__, [brief, http, https, origin, names, failures, admin, large, flags, status, survival, slashes], Lab)

@@ -14,6 +14,20 @@ struct BucketHealth {
         /// The names have two replicas, although the servers allow three.
         case namesWithoutSpare
         case sweepWaiting, sweepOverdue
+
+        /// The issue in a few words, for the status page.
+        var text: String {
+            switch self {
+            case .namesUnavailable: "its names are unavailable"
+            case .namesDuplicated: "it has two names volumes"
+            case .namesMissing: "its names are missing"
+            case .descriptorMissing: "its descriptor is missing"
+            case .dataMissing: "objects lack their data"
+            case .namesWithoutSpare: "its names lack a third replica"
+            case .sweepWaiting: "its sweep waits for you"
+            case .sweepOverdue: "its sweep is overdue"
+            }
+        }
     }
 
     private struct Setting: Hashable {

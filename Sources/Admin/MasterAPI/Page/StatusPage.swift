@@ -110,7 +110,7 @@ enum StatusPage {
         _ health: BucketHealth, _ survey: LeaderSurvey, _ counts: ObjectCounts,
         _ address: TableQuery
     ) -> Page.Section {
-        let issues = health.found.flatMap { issue, buckets in buckets.map { ($0, issue.rawValue) } }
+        let issues = health.found.flatMap { issue, buckets in buckets.map { ($0, issue.text) } }
         return BucketList(
             survey.leader.view, health.buckets, counts, issues: issues,
             withoutSpare: health.withoutSpare,

@@ -1,5 +1,5 @@
 /// The ports on which a volume server listens.
-struct VolumePorts: Sendable {
+struct VolumePorts: Sendable, Equatable {
     let http, grpc: Int
     /// The port for reads alone, or 0 for none.
     let readOnly: Int

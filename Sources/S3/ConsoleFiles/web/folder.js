@@ -22,7 +22,9 @@ function createFolder({ bucket, path }) {
   dialog("New folder", field("Name", name), {
     label: "Create",
     async action() {
-      await call("PUT", bucket, `${path}${name.value}/`);
+      // An object with the folder's name can have content.
+      await call("PUT", bucket, `${path}${name.value}/`, { headers: { "if-none-match": "*" } })
+        .catch(error => { if (error.code !== "PreconditionFailed") throw error; });
       location.hash = address(bucket, `${path}${name.value}/`);
     },
   });

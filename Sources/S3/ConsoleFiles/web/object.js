@@ -87,7 +87,9 @@ export async function objectView({ bucket, path }, signal) {
   const { headers } = await call("HEAD", bucket, path, { signal });
   const entry = { name: path, size: Number(headers.get("content-length")) };
   // The URL is signed at the click, because the page may have been open for longer than one is valid.
-  const download = () => h("a", { href: downloadURL(bucket, path), download: "" }).click();
+  // The page cannot see a download fail, so it asks first.
+  const download = () => call("HEAD", bucket, path).then(
+    () => h("a", { href: downloadURL(bucket, path), download: "" }).click(), error => dialog("Download", problem(error), {}));
   const remove = () => confirmDeletion(bucket, [entry], () => location.replace(address(bucket, parentOf(path))));
   return [
     h("div", { className: "top" }, trail(bucket, path), h("div", { className: "buttons" },

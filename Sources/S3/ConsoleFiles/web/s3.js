@@ -190,7 +190,7 @@ export async function listBuckets(signal) {
 export async function list(bucket, { prefix, delimiter = "", limit = 1000, token = "" }, signal) {
   const query = { "list-type": 2, "encoding-type": "url", "max-keys": limit, prefix, delimiter, "continuation-token": token };
   const { xml } = await call("GET", bucket, "", { query, signal });
-  return {
+  const page = {
     folders: elements(xml, "CommonPrefixes").map(entry => ({ name: decodeURIComponent(text(entry, "Prefix")), isFolder: true })),
     objects: elements(xml, "Contents").map(entry => ({
       name: decodeURIComponent(text(entry, "Key")),
@@ -199,4 +199,7 @@ export async function list(bucket, { prefix, delimiter = "", limit = 1000, token
     })),
     next: text(xml, "NextContinuationToken"),
   };
+  // With -dropLeadingSlashes, the prefix `/` lists the whole bucket.
+  if ([...page.folders, ...page.objects].some(entry => !entry.name.startsWith(prefix))) throw new S3Error("LeadingSlash");
+  return page;
 }

@@ -40,7 +40,9 @@ function dismiss() {
 function rowOf(job) {
   if (job.row?.className !== job.state) {
     const stop = button("", () => job.stop.abort(), { symbol: "close", className: "quiet", "aria-label": `Cancel ${job.label}` });
-    job.row = h("li", { className: job.state }, shown(job.label), h("small", {}, job.state === "exists" && "exists already"),
+    // The question can outlast the view in which it arose.
+    const label = job.state === "exists" ? `${job.bucket}/${job.name}` : job.label;
+    job.row = h("li", { className: job.state }, shown(label), h("small", {}, job.state === "exists" && "exists already"),
       job.state === "running" && stop, job.state === "failed" && problem(job.error));
   }
   if (job.state === "running") {
@@ -85,6 +87,8 @@ async function work() {
     } catch (error) {
       job.error = error;
       job.state = error.name === "AbortError" ? "cancelled" : error.code === "PreconditionFailed" ? "exists" : "failed";
+      // An empty folder needs no second marker.
+      if (job.state === "exists" && job.name.endsWith("/")) job.state = "done";
       // Each waiting file would take half a minute to fail in the same way.
       if (error.code === "Unreachable") for (const other of queue.splice(0)) Object.assign(other, { state: "failed", error });
     }
@@ -101,7 +105,8 @@ function start(added) {
       if (isUploading()) return;
       clearInterval(painter);
       paint();
-      if (place().isFolder) refresh();
+      // A refresh would clear the user's selection, or a search that is being typed.
+      if (place().isFolder && !document.querySelector("main :checked, #find:focus")) refresh();
     });
     workers.add(worker);
   }
@@ -127,8 +132,7 @@ export function uploadFiles({ bucket, path }, files) {
     refuse(tooMany());
     return;
   }
-  // The marker of an empty folder has no content that replacing it could lose.
-  const added = files.map(({ name, file }) => ({ bucket, name: path + name, label: name, file, replaces: name.endsWith("/") }));
+  const added = files.map(({ name, file }) => ({ bucket, name: path + name, label: name, file }));
   jobs = jobs.concat(added);
   start(added);
 }

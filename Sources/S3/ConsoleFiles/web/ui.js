@@ -85,6 +85,7 @@ const ADVICE = {
   ServiceUnavailable: ["The storage is unavailable.", TRY_LATER],
   SlowDown: ["The server is busy.", TRY_LATER],
   Unreadable: ["The file cannot be read.", "It may have been changed or moved. Choose it again."],
+  LeadingSlash: ["This gateway cannot reach names that begin with a slash.", "Use one without -s3.dropLeadingSlashes."],
   TooMany: ["These are too many at once.", "Choose fewer, or use a client such as rclone."],
 };
 

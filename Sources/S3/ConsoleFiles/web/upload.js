@@ -36,9 +36,15 @@ function put(job, blob, options) {
   };
   return inTurn(async () => {
     options.signal.throwIfAborted();
-    const bytes = await blob.arrayBuffer().catch(error => { throw new S3Error("Unreadable", error.message); });
+    const read = () => blob.arrayBuffer().catch(error => { throw new S3Error("Unreadable", error.message); });
+    const bytes = await read();
     const headers = { ...options.headers, "x-amz-checksum-crc32": crc32(new Uint8Array(bytes)) };
-    const reply = await call("PUT", job.bucket, job.name, { ...options, headers, body: blob, attempts: ATTEMPTS, onProgress, onRetry });
+    const reply = await call("PUT", job.bucket, job.name, { ...options, headers, body: blob, attempts: ATTEMPTS, onProgress, onRetry })
+      .catch(async error => {
+        // A file that has changed meanwhile fails like a lost connection.
+        if (error.code === "Unreachable") await read();
+        throw error;
+      });
     job.isRetrying = false;
     onProgress(blob.size);
     return reply;
