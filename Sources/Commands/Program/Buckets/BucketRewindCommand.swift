@@ -2,6 +2,7 @@ import Backup
 import BucketMessages
 import Buckets
 import ClusterClient
+import ClusterCommands
 import CommandSupport
 import Flags
 import Locks
@@ -25,7 +26,7 @@ struct BucketRewindCommand: Previewable, Sendable {
             """, DryRun.option(BucketRewindCommand.init))
 
     private let to: TypedTime?
-    private let within: Period?
+    private let within: PeriodWithUnit?
     private let prefix, object: String?
     private let isForced: Bool
     private let admin: AdminFlags
@@ -42,7 +43,8 @@ struct BucketRewindCommand: Previewable, Sendable {
         }
         within = flags.commandLineOnly {
             $0.optional(
-                "within", as: Period.self, "In place of -to, how far to go back: 30m, 2h or 7d.")
+                "within", as: PeriodWithUnit.self,
+                "In place of -to, how far to go back: 30m, 2h or 7d.")
         }
         prefix = flags.commandLineOnly {
             $0.optional("prefix", as: String.self, "Only names that begin with this.")
@@ -147,7 +149,9 @@ struct BucketRewindCommand: Previewable, Sendable {
     private func perform(isDryRun: Bool, report: @escaping BucketRewind.Report) throws
         -> BucketRewind.Summary
     {
-        try BucketSession(admin).run(in: name) { bucket in
+        let storage = try? BucketStorageState.read(BucketSession.bucket(name), at: admin.masters)
+        let isOverQuota = storage?.report?.collections?.first?.overQuota == true
+        return try BucketSession(admin).run(in: name) { bucket in
             let ownClock = WallClock.nanoseconds
             let history = try await BucketHistory(of: bucket)
             let rewind = try prepare(history, ownClock: ownClock)
@@ -156,6 +160,16 @@ struct BucketRewindCommand: Previewable, Sendable {
                 "weed: \(Quantity.count(plan.restored, "object")) to restore, with "
                     + "\(Quantity.size(plan.bytes)) to store; \(plan.newer) created since, and left alone"
             )
+            if let object, plan.restored + plan.lost == 0,
+                try await BucketObject(Array(object.utf8), in: bucket).find() == nil
+            {
+                throw CommandFailure("there is no object \(subject), and was none at that time")
+            }
+            guard !isOverQuota || plan.bytes == 0 else {
+                throw CommandFailure(
+                    "the bucket has reached its quota, so nothing was changed: raise that for the "
+                        + "rewind, with `weed bucket set \(name) -quota=<size>`")
+            }
             try await requireRoom(for: plan.bytes, rewind)
             guard !isDryRun, plan.restored + plan.lost > 0 else { return plan }
             if plan.restored > 0 {

@@ -55,7 +55,7 @@ struct BucketSetCommand: Previewable, Sendable {
         flags.accept("private", for: "public", value: "false")
         flags.advise(on: "public", "Write -public to let everyone read, or -public=false.")
         let isOn = flags.commandLineOnly {
-            $0.isOn("public", "Let everyone read the objects, but not list them; =false ends that.")
+            $0.isOn("public", "Let everyone read the objects; =false ends all public access.")
         }
         isPublic = flags.isSet("public") ? isOn : nil
         flags.redirect(

@@ -46,7 +46,7 @@ enum KeyCommands {
     }
 
     /// Reads a time span that has no default.
-    static func period(_ flags: FlagReader, _ name: String, _ help: String) -> Period? {
+    static func period(_ flags: FlagReader, _ name: String, _ help: String) -> PeriodWithUnit? {
         flags.advise(on: name, Period.advice)
         return flags.commandLineOnly { $0.optional(name, help) }
     }

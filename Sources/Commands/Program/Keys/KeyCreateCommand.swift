@@ -22,7 +22,7 @@ struct KeyCreateCommand: Previewable {
     private let buckets, named: [String]
     private let prefix, accessKey, secretKey: String?
     private let isReadOnly, isAdmin: Bool
-    private let lifetime: Period?
+    private let lifetime: PeriodWithUnit?
     private let name: String
 
     init(_ flags: FlagReader) {

@@ -17,7 +17,7 @@ struct KeyRotateCommand: Previewable {
 
     private let file: KeyFileAccess
     private let format: OutputFormat
-    private let grace: Period?
+    private let grace: PeriodWithUnit?
     private let accessKey: String?
     private let name: String
 
