@@ -2338,14 +2338,7 @@ components:
         survives: {type: string, description: "With `-eachDisk`: the losses that all data survives, in words."}
         hasOneDiskLeft: {type: boolean, description: "With `-eachDisk`: present if just one of the disks works."}
         buckets: {type: integer, description: "The S3 buckets. This and the next four are absent without buckets and gateways."}
-        bucketSummary:
-          type: object
-          description: The protection of the buckets; absent without any.
-          required: [stored, affected, otherVolumes]
-          properties:
-            stored: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: "The buckets by their weakest data, the weakest first."}
-            affected: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: The buckets that are unreadable or lack copies.}
-            otherVolumes: {type: array, items: {$ref: "#/components/schemas/CopyCount"}, description: The connected volumes outside of buckets.}
+        bucketSummary: {$ref: "#/components/schemas/BucketSummary"}
         bucketsWithoutSpare: {type: integer, description: The buckets whose writes can stop while one server is off.}
         gateways: {type: array, items: {type: string}, description: "Up to 256 S3 gateways that have reported within 20 s."}
         gatewayServers: {type: array, items: {$ref: "#/components/schemas/GatewayServer"}}
@@ -2354,6 +2347,15 @@ components:
           items: {$ref: "#/components/schemas/UsableSpace"}
           description: >-
             Up to 16 settings in use, those with the most volumes first. The entries are alternatives, not parts of a sum.
+
+    BucketSummary:
+      type: object
+      description: The protection of the buckets; absent without any.
+      required: [stored, affected, otherVolumes]
+      properties:
+        stored: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: "The buckets by their weakest data, the weakest first."}
+        affected: {type: array, items: {$ref: "#/components/schemas/BucketGroup"}, description: The buckets that are unreadable or lack copies.}
+        otherVolumes: {type: array, items: {$ref: "#/components/schemas/CopyCount"}, description: The connected volumes outside of buckets.}
 
     Trouble:
       type: object
