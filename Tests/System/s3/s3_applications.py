@@ -286,9 +286,11 @@ SERVED = {
 
 
 def unknown(lab, _):
+    import botocore.session
     port = lab.free_port()
     s3 = lab.begin(flags=[f"-metricsPort={port}"])
-    model = boto(s3).meta.service_model
+    # A client removes the bucket from the paths in its session's model, so this needs a session of its own.
+    model = botocore.session.get_session().get_service_model("s3")
 
     def counts():
         return set(re.findall(r'weed_s3_requests_total\{operation="(\w+)",code="(\d+)"\} (\d+)', lab.request(port, "/metrics").body.decode()))
