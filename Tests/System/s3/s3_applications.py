@@ -405,6 +405,8 @@ def long(lab, random):
     os.kill(lab.servers[0].pid, signal.SIGSTOP)
     with contextlib.ExitStack() as stack:
         stack.callback(os.kill, lab.servers[0].pid, signal.SIGCONT)
+        # On a busy machine, some threads would still answer for a moment.
+        lab.wait("the freeze", lambda: all(") T " in path.read_text() for path in Path(f"/proc/{lab.servers[0].pid}/task").glob("*/stat")))
         pending = {name: begin(via, "PUT", f"pics/{name}", headers={"x-amz-copy-source": "pics/a"}) for name, via in (routes | {"left": s3}).items()}
         pending["missing"] = begin(s3, "PUT", "pics/missing", headers={"x-amz-copy-source": "pics/none"})
         pending["parts"] = begin(s3, "POST", "pics/parts", document, query=query)

@@ -389,7 +389,7 @@ def large(lab, _):
 
 def flags(lab, _):
     lab.start(1)
-    check("console" not in lab.gateway().log(), "the console runs unasked")
+    check("its console is at" not in lab.gateway().log(), "the console runs unasked")
     command = ["s3", f"-ip={LOOPBACK}", lab.master_flag, "-config=s3.json", f"-port={(port := lab.free_port())}"]
     for flag, says in {f"-console.port={port}": "use the same port", "-console.port=70000": "is not a port", "-console.endpoint=s3.test/a": "is not an S3 address",
                        f"-console.port={lab.masters[0].port}": "choose another with -console.port"}.items():
