@@ -179,7 +179,7 @@ final class Leader: ClusterEnvironment, @unchecked Sendable {
     /// Does what follows every change of a real master's state.
     private func publish(wakesJobs: Bool = false) {
         topology.isWarmingUp = conditions.isWarmingUp
-        if world.plant == .unplannedWork { scheduler.plannedWork = [] }
+        if world.plant == .unplannedWork { scheduler.plannedWork = [:] }
         while !topology.outdated.isEmpty { topology.updateOutdated() }
         // No simulated client subscribes to locations.
         _ = topology.changes.take()

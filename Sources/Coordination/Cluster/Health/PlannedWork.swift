@@ -5,12 +5,14 @@ import ReplicaControl
 /// Decides which of a volume's issues are only stages of its jobs, and so raise no alarm.
 ///
 /// This applies from the start of a job on a healthy volume until a job fails or none is left. No
-/// issue is a stage if the files have fewer copies than their plain replication asks for.
+/// issue is a stage if the files have fewer copies than before, and than their plain replication asks for.
 struct PlannedWork {
     let set: ReplicaSet
     let note: VolumeSchedulingState?
     let job: Job?
     let catalog: Catalog
+    /// The number of members with which the volume was healthy.
+    let formerMembers: Int
 
     /// The number of members with which a volume that is getting more is as safe as it must be.
     private var sufficientCopies: Int {
@@ -20,8 +22,11 @@ struct PlannedWork {
             let need = NamesProtection(of: bucket, in: catalog, defaultReplication: .single)
             return min(need.storedCopies, set.wanted)
         }
-        let addsThinReplicas = set.isEncoded && !set.isTiered
-        return (addsThinReplicas ? set.row.encodings.plainReplication?.copies : nil) ?? set.wanted
+        guard set.isEncoded, !set.isTiered, let plain = set.row.encodings.plainReplication else {
+            return set.wanted
+        }
+        // An operator may have chosen fewer thin replicas than the plain volume had.
+        return min(plain.copies, formerMembers)
     }
 
     func explains(_ issue: VolumeIssue) -> Bool {

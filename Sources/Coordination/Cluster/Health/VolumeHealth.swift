@@ -22,10 +22,11 @@ package struct VolumeHealth: Sendable {
             set, note: scheduler.notes[set.id], job: scheduler.running[set.id],
             acceptedID: map.acceptedVolumeID, conditions)
         // A tool's lock can hold the work up for any time.
-        guard !issues.isEmpty, scheduler.plannedWork.contains(set.id),
+        guard !issues.isEmpty, let members = scheduler.plannedWork[set.id],
             conditions.lockHolder == nil || job?.yieldsToTools == false
         else { return }
-        let work = PlannedWork(set: set, note: note, job: job, catalog: map.catalog)
+        let work = PlannedWork(
+            set: set, note: note, job: job, catalog: map.catalog, formerMembers: members)
         isInTransition = issues.contains(where: work.explains)
         issues.removeAll(where: work.explains)
     }

@@ -76,7 +76,9 @@ package struct Scheduler: Sendable {
 
     package private(set) var findings = VolumeFindings()
     /// The volumes whose jobs began without a fault, and have not failed since; see ``PlannedWork``.
-    var plannedWork: Set<VolumeID> = []
+    ///
+    /// Each has the most members with which one of those jobs began.
+    var plannedWork: [VolumeID: Int] = [:]
     /// Whether missing shards can only have been on a replaced disk; see ``DiskReplacements``.
     package internal(set) var areMissingShardsLost = false {
         didSet { if areMissingShardsLost, !oldValue { markDirty(findings.shardRepairs.sorted()) } }
@@ -388,7 +390,7 @@ package struct Scheduler: Sendable {
         guard controlling[id] == nil, running[id]?.isReconfiguring != true else { return [] }
         findings.remove(id)
         guard id <= map.acceptedVolumeID, let set = ReplicaSet(id, in: map) else {
-            plannedWork.remove(id)
+            plannedWork[id] = nil
             if notes[id]?.expiredEncodings.isEmpty != false || map.shards(of: id).isEmpty {
                 notes[id] = nil
             }
@@ -404,7 +406,7 @@ package struct Scheduler: Sendable {
         _ = consume checker
         if interruptsJob { running[id]?.isStopping = true }
         findings.add(found, for: id)
-        if job == nil, running[id] == nil, !isWaiting { plannedWork.remove(id) }
+        if job == nil, running[id] == nil, !isWaiting { plannedWork[id] = nil }
         var started: [Job] = []
         if let job {
             if let obstacle = obstacle(to: job, map, conditions) {
@@ -460,7 +462,7 @@ package struct Scheduler: Sendable {
         if !job.kind.isControl, let set = ReplicaSet(job.volume, in: map),
             VolumeHealth(set, map, self, conditions).isHealthy
         {
-            plannedWork.insert(job.volume)
+            plannedWork[job.volume] = max(plannedWork[job.volume] ?? 0, set.members.count)
         }
         if job.id == 0, !job.kind.isControl {
             lastID += 1
@@ -547,7 +549,7 @@ package struct Scheduler: Sendable {
             "the loads count the running jobs")
         claims.end(job, now: conditions.now)
         // A control job that another step has overtaken is simply repeated.
-        if let error, !job.kind.isControl || error.kind != .stale { plannedWork.remove(id) }
+        if let error, !job.kind.isControl || error.kind != .stale { plannedWork[id] = nil }
         dirty.append(id)
         if job.load != .light { retryBacklog() }
         if !job.kind.isControl { slotVersion += 1 }

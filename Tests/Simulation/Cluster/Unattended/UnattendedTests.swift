@@ -57,6 +57,25 @@ import Testing
         }
     }
 
+    @Test func anEncodeThatUndoesALoweredReplicationRaisesNoAlarm() {
+        World.play(racks: [5], seeds: 1...2, hasErasure: true) { world in
+            let id = try world.makeVolume(2, on: [0, 1, 2])
+            try world.perform(.encode(ShardRatio(data: 4, parity: 2), force: false), for: id)
+            try world.perform(.setReplication(ReplicaPlacement(stored: 1)), for: id)
+            try world.wait(for: "two thin replicas") {
+                world.lookup(id).count == 2 && world.health(of: id)?.isHealthy == true
+            }
+            try world.run(for: 10 * second)
+            world.submit(.encode(ShardRatio(data: 2, parity: 2), force: false), id)
+            var wasHealthy = true
+            try world.wait(for: "a third thin replica") {
+                if world.health(of: id)?.isHealthy != true { wasHealthy = false }
+                return world.lookup(id).count == 3
+            }
+            try world.expect(wasHealthy, "a healthy volume throughout")
+        }
+    }
+
     @Test func aLoneReplicaLeavesAReadOnlyDisk() {
         World.play(racks: [2], seeds: 1...2, repairDelay: .seconds(5)) { world in
             let id = try world.makeVolume(0, on: [0])
