@@ -19,6 +19,8 @@ struct Committer: ~Copyable, Sendable {
     /// The maximum number of times that a caller's thread drains the queue before a commit thread
     /// takes over.
     private static let maximumInlineRounds = 16
+    /// A large body counts toward the size of its batch only with one part in so many.
+    private static let largeBodyDiscount = 8
 
     private let queue = Mutex(OperationQueue())
     /// The memory that one ``CommitBatch`` leaves for the next to reuse.
@@ -183,6 +185,7 @@ struct Committer: ~Copyable, Sendable {
     /// Runs the operations in order, and empties the array.
     ///
     /// A batch ends before exclusive work or a long copy, or at the size that bounds its write buffer.
+    /// Large bodies are not copied into that buffer, so more of them share a sync.
     private func run(_ operations: inout [Operation], for volume: Volume) {
         var next = 0
         while next < operations.count {
@@ -196,7 +199,8 @@ struct Committer: ~Copyable, Sendable {
             while next < operations.count, bytes < CommitBatch.bytes, !operations[next].isExclusive
             {
                 if next > first, operations[next].isLong { break }
-                bytes += operations[next].bytesInMemory
+                let size = operations[next].bytesInMemory
+                bytes += size < Volume.largeBodyBytes ? size : size / Self.largeBodyDiscount
                 next += 1
             }
             commitBatch(operations[first..<next], for: volume)
