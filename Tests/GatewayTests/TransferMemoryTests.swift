@@ -1,3 +1,4 @@
+import Buckets
 import Bytes
 import Sockets
 import Testing
@@ -33,6 +34,23 @@ import Testing
         #expect((1...9).flatMap { exhaust(.anonymous, "192.0.2.\($0)") }.count == 672)
         #expect(exhaust(.signed(1)).count == 840)
         #expect(memory.used == 0)
+    }
+
+    @Test func loansEndBeforeTheGatewayIsBusyAndReturnByThemselves() {
+        func borrowAll(_ direction: MemoryLoan.Direction) -> [MemoryLoan] {
+            (0..<1024).compactMap { _ in memory.lend(2 * Self.megabyte, to: direction) }
+        }
+        do {
+            let uploads = borrowAll(.upload)
+            let downloads = borrowAll(.download)
+            #expect([uploads.count, downloads.count] == [12, 51])
+            #expect(share(.signed(1)).pieceLimit == .max)
+            withExtendedLifetime((uploads, downloads)) {}
+        }
+        #expect(memory.used == 0)
+        let held = exhaust(.anonymous)
+        #expect(borrowAll(.upload).isEmpty)
+        withExtendedLifetime(held) {}
     }
 
     @Test func callersWhoTakeAllTheyCanLeaveRoomForEveryoneElse() throws {

@@ -33,6 +33,9 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
         self.description = description
     }
 
+    /// Whether the cluster is at fault for now, so that the same request may succeed later.
+    package var isTemporary: Bool { [.unavailable, .unknown, .conflict, .sealed].contains(kind) }
+
     /// Returns whether a failed request may have changed a name, or may still do so.
     package static func mayHaveChangedName(_ error: any Error) -> Bool {
         (error as? BucketError)?.kind == .unknown

@@ -9,6 +9,8 @@ package struct HostRequest: Sendable {
         case readOlder(NeedleKey, seconds: UInt32)
         /// Replaces the record that has the tag `expected`; `nil` stands for no record.
         case change(NeedleKey, expected: UInt64?, new: NameRecord?)
+        /// Like one `change` to no record for each of these; the reply's bytes are their ``Removal/Outcome``s.
+        case remove([Removal])
         /// Reads the first records of a range, and says in which epoch.
         case scan(ClosedRange<NeedleKey>)
         /// Like `scan`, for the deleted records of names with a prefix, since a Unix second.
@@ -36,14 +38,17 @@ package struct HostRequest: Sendable {
 
         /// Whether a second delivery is harmless; a second change would be taken for refused.
         package var isRepeatable: Bool {
-            guard case .change(_, let expected, let new) = self else { return true }
-            return expected == new?.tag
+            switch self {
+            case .change(_, let expected, let new): expected == new?.tag
+            case .remove(let removals): removals.allSatisfy { $0.expected == nil }
+            default: true
+            }
         }
 
         package var isForNames: Bool {
             switch self {
             case .read, .readOlder, .change, .scan, .scanDeleted, .scanDamaged, .discard, .list,
-                .scanHistory, .readVersions:
+                .scanHistory, .readVersions, .remove:
                 true
             case .writeFile, .readFile, .deleteFiles, .listFiles, .findMissing, .findDropped: false
             }
@@ -52,7 +57,7 @@ package struct HostRequest: Sendable {
         /// Whether the response consists of ``HostReply/bytes`` alone.
         fileprivate var returnsBytes: Bool {
             switch self {
-            case .readFile, .scanHistory: true
+            case .readFile, .scanHistory, .remove: true
             default: false
             }
         }
@@ -62,6 +67,8 @@ package struct HostRequest: Sendable {
     package static let path = "/bucket"
     /// The response header with the ``BucketError/Kind`` of a failure, whose body is its text.
     package static let errorHeader: StaticString = "x-weed-bucket-error"
+    /// The request header that stands for ``anticipates``, and that release 0.6 ignores.
+    package static let anticipationHeader: StaticString = "x-weed-bucket-anticipate"
     /// The file id that a gateway's token names; volume 0 never exists.
     package static let tokenSubject = "0,0200000000"
     /// The size limit of a request or reply.
@@ -70,6 +77,11 @@ package struct HostRequest: Sendable {
     package let bucket: BucketName
     package let volume: VolumeID
     package var operation: Operation
+    /// Whether the server may add what the gateway would have to ask for next.
+    ///
+    /// A `read` may then also return the bytes of a small object. A `change` that expects no record
+    /// may return the present one, and is not applied in that case.
+    package var anticipates = false
 
     package init(_ operation: Operation, in volume: VolumeID, of bucket: BucketName) {
         self.operation = operation
@@ -102,6 +114,7 @@ extension HostRequest: FieldCodable {
         case findDropped = 14
         case scanHistory = 15
         case readVersions = 16
+        case remove = 17
     }
 
     package func encode(to buffer: inout ByteBuffer) {
@@ -117,6 +130,7 @@ extension HostRequest: FieldCodable {
             begin(.change, key)
             buffer.put(expected)
             buffer.put(new)
+        case .remove(let removals): begin(.remove, removals)
         case .scan(let keys): begin(.scan, keys)
         case .list(let query): begin(.list, query)
         case .scanDeleted(let keys, let prefix, let since):
@@ -156,6 +170,10 @@ extension HostRequest: FieldCodable {
         case .read: operation = try .read(buffer.take())
         case .change:
             operation = try .change(buffer.take(), expected: buffer.take(), new: buffer.take())
+        case .remove:
+            let removals: [Removal] = try buffer.take()
+            guard removals.count <= Removal.batchLimit else { throw .malformed }
+            operation = .remove(removals)
         case .scan: operation = try .scan(buffer.take())
         case .list: operation = try .list(buffer.take())
         case .writeFile:
@@ -223,13 +241,20 @@ package struct HostReply: Sendable, FieldCodable {
 
     /// Returns the body of the response; a file's bytes are sent as they are, which saves a copy.
     package func body(for request: HostRequest) -> ByteBuffer {
-        request.operation.returnsBytes ? bytes : encoded
+        guard !request.operation.returnsBytes else { return bytes }
+        var body = encoded
+        if request.anticipates { body.writeImmutableBuffer(bytes) }
+        return body
     }
 
     package init(body: ByteBuffer, for request: HostRequest) throws(BucketError) {
         if request.operation.returnsBytes {
             self.init()
             bytes = body
+        } else if request.anticipates {
+            var rest = body
+            try self.init(from: &rest)
+            bytes = rest
         } else {
             try self.init(decoding: body)
         }

@@ -15,6 +15,8 @@ package final class BucketHost: Sendable {
 
     /// The number of deletes of one request that share a sync.
     private static let deleteWindow = 64
+    /// The number of removals that wait for other members at a time, each of which needs a connection.
+    private static let replicatedRemovalWindow = 128
     /// The most bytes that a chunk's record has besides its data.
     private static let fieldBytes: UInt64 = 64
     private static let markerLifetime = Duration.milliseconds(20)
@@ -54,22 +56,28 @@ package final class BucketHost: Sendable {
                 guard await replicas.leases.cover(volume) else { throw lackOfLease(volume) }
                 if !isKnownAsMarked(volume) { try await requireNames(for: request, in: volume) }
             }
-            return try await perform(request.operation, in: volume, submit)
+            return try await perform(request, in: volume, submit)
         } catch {
             throw BucketError(error)
         }
     }
 
     private func perform(
-        _ operation: HostRequest.Operation, in volume: Volume, _ submit: @escaping Submit
+        _ request: HostRequest, in volume: Volume, _ submit: @escaping Submit
     )
         async throws -> HostReply
     {
         var reply = HostReply()
-        switch operation {
+        switch request.operation {
         case .read(let key):
-            if let record = try await record(key, in: volume) { reply.records = [record] }
-            if reply.records.isEmpty { try await requireUndeleted(volume) }
+            guard let record = try await record(key, in: volume) else {
+                try await requireUndeleted(volume)
+                break
+            }
+            if request.anticipates, let content = cachedContent(of: record, in: request.bucket) {
+                reply.bytes = content
+            }
+            reply.records = [record]
         case .readOlder(let key, let seconds):
             // The age counts from the latest time at which the record can really have been stored.
             reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
@@ -80,8 +88,16 @@ package final class BucketHost: Sendable {
                 return [try NameRecord(stored: needle)]
             }
         case .change(let key, let expected, let new):
+            if request.anticipates, expected == nil, let present = try await record(key, in: volume)
+            {
+                reply.records = [present]
+                break
+            }
             let change = BucketChange(record: key, in: volume.id, expected: expected, new: new)
             try await apply(change, to: volume, submit)
+        case .remove(let removals):
+            reply.bytes = ByteBuffer(
+                bytes: await remove(removals, in: volume, submit).map(\.rawValue))
         case .scan(let keys): return try await scan(keys, in: volume) { try $0.live() }
         case .scanDeleted(let keys, let prefix, let since):
             return try await scan(keys, in: volume) { try $0.deleted(prefix: prefix, since: since) }
@@ -220,6 +236,22 @@ package final class BucketHost: Sendable {
         }
     }
 
+    /// Submits many removals at once, so that they share their syncs.
+    private func remove(_ removals: [Removal], in volume: Volume, _ submit: @escaping Submit) async
+        -> [Removal.Outcome]
+    {
+        let isAlone = replicas.activeEpoch(of: volume)?.peers.isEmpty ?? true
+        let window = isAlone ? removals.count : Self.replicatedRemovalWindow
+        return await removals.mapConcurrently(window: window) { removal in
+            let change = BucketChange(
+                record: removal.key, in: volume.id, expected: removal.expected, new: nil)
+            try await self.apply(change, to: volume, submit)
+        }.map { result in
+            guard case .failure(let error) = result else { return .acknowledged }
+            return BucketError.mayHaveChangedName(error) ? .unknown : .refused
+        }
+    }
+
     /// Reads a page, and names the epoch only if it has lasted throughout, as a sweep requires.
     private func scan(
         _ keys: ClosedRange<NeedleKey>, in volume: Volume,
@@ -250,6 +282,17 @@ package final class BucketHost: Sendable {
         let id = FileID(volume: volume.id, key: BucketName.markerKey, cookie: RecordKey.cookie)
         try await apply(BucketChange(file: id, marker.bytes), to: volume, submit)
         confirmed.withLock { _ = $0.insert(volume.id) }
+    }
+
+    /// Returns the bytes of a small object, if this server has them without a wait for a disk.
+    ///
+    /// A slow data disk thus never delays the names.
+    private func cachedContent(of record: NameRecord, in bucket: BucketName) -> ByteBuffer? {
+        guard record.extents.count == 1, case let extent = record.extents[0],
+            extent.keys.count == 1, extent.size <= Volume.largeBodyBytes,
+            let volume = environment.volume(extent.first.volume), volume.kind == .bucketData(bucket)
+        else { return nil }
+        return volume.cachedFile(extent.first.key, cookie: extent.first.cookie)
     }
 
     /// Reads from a chunk, which never changes, so that even a stale replica may serve it.

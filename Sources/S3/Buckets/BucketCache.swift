@@ -36,6 +36,8 @@ package final class BucketCache: Sendable {
     private static let silenceTime = Duration.seconds(10)
     /// How long an answer shows that its server is still there.
     private static let answerLifetime = Duration.seconds(1)
+    /// How long an answer stands in for a put's own read, so that few more changes meet a dead server.
+    private static let answerFreshness = Duration.milliseconds(20)
     /// Ids last only briefly, so that a quota or a full volume soon takes effect.
     private static let idLifetime = Duration.seconds(1)
     private static let refillWait = Duration.milliseconds(100)
@@ -98,6 +100,18 @@ package final class BucketCache: Sendable {
 
     func hasJustAnswered(_ server: String, now: Duration) -> Bool {
         state.withLock { $0.answered[server].map { now < $0 + Self.answerLifetime } ?? false }
+    }
+
+    /// Returns a bucket's names volume, unless a read could make a change go to a better server.
+    func responsiveNames(of bucket: BucketName, now: Duration) -> VolumeID? {
+        state.withLock { state in
+            guard let place = state.places[.names(bucket)], let first = place.servers.first else {
+                return nil
+            }
+            guard place.servers.count > 1 else { return place.volume }
+            let isFresh = state.answered[first].map { now < $0 + Self.answerFreshness } ?? false
+            return isFresh ? place.volume : nil
+        }
     }
 
     /// Returns the servers with the silent ones last, so that not every request waits for a dead one.

@@ -15,6 +15,8 @@ package protocol BucketEnvironment: Sendable {
     func sleep(_ duration: Duration) async throws(BucketError)
     /// Starts work for which the caller does not wait.
     func spawn(_ work: @escaping @Sendable () async -> Void)
+    /// Runs a calculation over so many bytes, on another thread if it would hold up other requests.
+    func compute(over bytes: Int, _ work: () -> Void) async
     /// Monotonic time, which goes on while the machine is suspended.
     var now: Duration { get }
     /// Unix milliseconds, on which no deletion depends.
@@ -34,6 +36,8 @@ package struct BucketSettings: Sendable {
     package var censusFiles = 1 << 23
 
     package init() {}
+
+    package var chunkSize: UInt64 { 1 << UInt64(chunkBits) }
 
     /// How long after its start a request may install a record.
     ///

@@ -10,11 +10,16 @@ package final class BucketHandle: Sendable {
     package let name: BucketName
     let environment: any BucketEnvironment
     let cache: BucketCache
+    let spare: (any SpareMemory)?
     private let began: Duration
     private let tiedVolume = Mutex<VolumeID>(0)
 
-    package init(_ name: BucketName, _ environment: any BucketEnvironment, _ cache: BucketCache) {
+    package init(
+        _ name: BucketName, _ environment: any BucketEnvironment, _ cache: BucketCache,
+        spare: (any SpareMemory)? = nil
+    ) {
         self.name = name
+        self.spare = spare
         self.environment = environment
         self.cache = cache
         began = environment.now
@@ -34,6 +39,16 @@ package final class BucketHandle: Sendable {
     /// Returns the same bucket for a new request, whose time limit begins now.
     func renewed() -> BucketHandle { BucketHandle(name, id: id, environment, cache) }
 
+    /// Returns a handle that is tied to the cached names volume, if a change may go there without a read.
+    ///
+    /// That volume may be an earlier bucket's, so this handle's ``absence`` proves nothing.
+    func guessed() -> BucketHandle? {
+        guard id == 0, let volume = cache.responsiveNames(of: name, now: environment.now) else {
+            return nil
+        }
+        return BucketHandle(name, id: volume, environment, cache)
+    }
+
     var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }
 
     /// Returns one page of objects or uploads.
@@ -48,8 +63,8 @@ package final class BucketHandle: Sendable {
     /// A change with an unknown outcome ends the call at once, because a second attempt could apply it twice.
     /// Only the swap of a record with itself is repeated.
     @discardableResult
-    func call(_ operation: HostRequest.Operation, data: VolumeID? = nil) async throws(BucketError)
-        -> HostReply
+    func call(_ operation: HostRequest.Operation, data: VolumeID? = nil, anticipates: Bool = false)
+        async throws(BucketError) -> HostReply
     {
         let subject = data.map(BucketCache.Subject.data) ?? .names(name)
         var retries = Retries(environment, within: operation.retryLimit)
@@ -59,7 +74,8 @@ package final class BucketHandle: Sendable {
             for server in cache.ordered(place.servers, now: environment.now) {
                 do {
                     let reply = try await send(
-                        operation, in: place.volume, to: server, hasOthers: place.servers.count > 1)
+                        operation, in: place.volume, to: server, hasOthers: place.servers.count > 1,
+                        anticipates: anticipates)
                     if data == nil { tiedVolume.withLock { $0 = place.volume } }
                     return reply
                 } catch {
@@ -88,7 +104,7 @@ package final class BucketHandle: Sendable {
     /// Sends a request to one server, which is given up early if it is silent and the volume `hasOthers`.
     func send(
         _ operation: HostRequest.Operation, in volume: VolumeID, to server: String,
-        hasOthers: Bool = false
+        hasOthers: Bool = false, anticipates: Bool = false
     ) async throws(BucketError) -> HostReply {
         // A change that a dead server does not answer cannot go to another, whereas a read can.
         if hasOthers, !operation.isRepeatable, !cache.hasJustAnswered(server, now: environment.now)
@@ -103,9 +119,11 @@ package final class BucketHandle: Sendable {
         // The clock is read just before a record leaves, so that no retry can outlast a sweep's wait.
         // Only `extents` can be new; a part's `replaced` ones are in the record that it replaces.
         if case .change(_, _, let new?) = operation, !new.extents.isEmpty { try requireTime() }
+        var request = HostRequest(operation, in: volume, of: name)
+        request.anticipates = anticipates
         do {
             let reply = try await environment.send(
-                HostRequest(operation, in: volume, of: name), to: server,
+                request, to: server,
                 timeout: operation.timeout,
                 silenceTimeout: hasOthers ? operation.silenceTimeout : nil
             )

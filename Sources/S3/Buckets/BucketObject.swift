@@ -31,13 +31,10 @@ package struct BucketObject: Sendable {
     package static let absence = BucketError(.noObject, "there is no object of this name")
 
     /// Returns the object's record, or `nil` if there is no such object.
-    package func find() async throws -> NameRecord? {
-        // The key is a hash, so its record may be that of another name.
-        guard let record = try await bucket.records.read(key), record.name == name else {
-            return nil
-        }
-        return record
-    }
+    package func find() async throws -> NameRecord? { own(try await bucket.records.read(key)) }
+
+    /// Returns a record that was found under the key, unless it is that of another name with this hash.
+    private func own(_ record: NameRecord?) -> NameRecord? { record?.name == name ? record : nil }
 
     /// Like ``find()``, but throws ``absence`` if there is no such object.
     package func head() async throws -> NameRecord {
@@ -46,12 +43,21 @@ package struct BucketObject: Sendable {
     }
 
     /// Begins to read the range that `select` chooses of the current version.
-    package func get(pieceLimit: UInt64 = .max, _ select: (NameRecord) throws -> Range<UInt64>)
+    ///
+    /// If the caller `expectsContent`, a small object may come together with its record.
+    package func get(
+        pieceLimit: UInt64 = .max, expectsContent: Bool = true,
+        _ select: (NameRecord) throws -> Range<UInt64>
+    )
         async throws -> ObjectReader
     {
         // 1. The record fixes the version. A put that replaces it meanwhile deletes its chunks,
         // but the servers serve deleted chunks until a vacuum.
-        var record = try await head()
+        let reply = try await bucket.call(.read(key), anticipates: expectsContent)
+        guard var record = own(reply.records.first) else { throw Self.absence }
+        if reply.bytes.readableBytes == record.size {
+            return ObjectReader(try select(record), of: record, in: bucket, content: reply.bytes)
+        }
         var attemptsLeft = Self.readAttempts
         while true {
             // 2. The caller checks its conditions against that version.
@@ -72,22 +78,51 @@ package struct BucketObject: Sendable {
     }
 
     /// Stores a new version of the object, and returns its record.
+    ///
+    /// `isUnconditional` says that every record meets the condition, which can save a read.
     package func put(
-        _ source: any ObjectSource, headers: [ObjectHeader], if condition: ObjectCondition
+        _ source: any ObjectSource, headers: [ObjectHeader], isUnconditional: Bool = false,
+        if condition: ObjectCondition
     )
         async throws -> NameRecord
     {
+        guard isUnconditional, !keepsExisting, ChunkIDs.areShared(for: source.length, in: bucket),
+            let guess = bucket.guessed()
+        else {
+            return try await store(headers, if: condition) {
+                try await $0.write(source, as: .object)
+            }
+        }
+        let content = try await LastChunk(whole: source, in: bucket.environment)
+        do {
+            return try await BucketObject(name, in: guess).store(
+                headers, isUnread: true, if: condition
+            ) {
+                try await $0.write(content, as: .object)
+            }
+        } catch let error as BucketError where error.kind == .noBucket {
+            // The bucket may have been created again.
+            return try await store(headers, if: condition) {
+                try await $0.write(content, as: .object)
+            }
+        }
+    }
+
+    private func store(
+        _ headers: [ObjectHeader], isUnread: Bool = false, if condition: ObjectCondition,
+        _ write: (inout ChunkWriter) async throws -> NameRecord
+    ) async throws -> NameRecord {
         // 1. A condition that fails already spares the client the upload.
-        let seen = try await confirmCondition(condition)
+        let seen = isUnread ? nil : try await confirmCondition(condition)
         var writer = ChunkWriter(bucket)
         do {
             // 2. The chunks go under new ids, to which nothing refers yet.
-            var record = try await writer.write(source, as: .object)
+            var record = try await write(&writer)
             record.name = name
             record.headers += headers
             // 3. The swap of the record is the commit point. It checks the condition again, because
             // another put may have come since step 1. The old chunks are then deleted.
-            let stored = try await install(record, over: seen, if: condition)
+            let stored = try await install(record, over: seen, isUnread: isUnread, if: condition)
             if stored.tag != record.tag { bucket.free(record.extents) }
             return stored
         } catch {
@@ -98,10 +133,13 @@ package struct BucketObject: Sendable {
     }
 
     /// Makes a new record the object's, and returns it, or the equal one that ``keepsExisting`` keeps.
-    func install(_ record: NameRecord, over seen: NameRecord?, if condition: ObjectCondition)
+    func install(
+        _ record: NameRecord, over seen: NameRecord?, isUnread: Bool = false,
+        if condition: ObjectCondition
+    )
         async throws -> NameRecord
     {
-        let stored = try await replace(seen, if: condition) {
+        let stored = try await replace(seen, isUnread: isUnread, if: condition) {
             keepsExisting ? $0 ?? record : record
         }
         guard let stored, stored.tag != record.tag else { return record }
@@ -180,24 +218,32 @@ package struct BucketObject: Sendable {
     /// `condition` and `make` are asked again about its present record.
     @discardableResult
     func replace(
-        _ seen: NameRecord?, if condition: ObjectCondition,
+        _ seen: NameRecord?, isUnread: Bool = false, if condition: ObjectCondition,
         by make: (NameRecord?) throws -> NameRecord?
     )
         async throws -> NameRecord?
     {
-        let (old, new) = try await bucket.records.update(key, seen: seen) { old in
-            guard old == nil || old?.name == name else {
-                throw BucketError(
-                    .failed, "another object's name has the same hash: choose another name")
-            }
-            try condition(old)
-            let new = try make(old)
-            guard !keepsExisting || old == nil || new?.tag == old?.tag else { throw Occupied() }
-            return new
+        let (old, new) = try await bucket.records.update(key, seen: seen, isUnread: isUnread) {
+            try successor(of: $0, if: condition, by: make)
         }
         assert(new == nil || new?.name == name, "a request changes only its own name")
         // Exactly one request has replaced `old`, so no other one deletes or keeps its chunks.
         bucket.free(old?.extents ?? [], except: new?.extents ?? [])
+        return new
+    }
+
+    /// Returns the record that is to replace `old`, or throws if the request must not change that.
+    func successor(
+        of old: NameRecord?, if condition: ObjectCondition,
+        by make: (NameRecord?) throws -> NameRecord?
+    ) throws -> NameRecord? {
+        guard old == nil || old?.name == name else {
+            throw BucketError(
+                .failed, "another object's name has the same hash: choose another name")
+        }
+        try condition(old)
+        let new = try make(old)
+        guard !keepsExisting || old == nil || new?.tag == old?.tag else { throw Occupied() }
         return new
     }
 }

@@ -1,36 +1,74 @@
-package import BucketMessages
-package import Bytes
+import BucketMessages
+import Bytes
 import Digests
 import Model
 
-/// The bytes of a new object or part.
-package protocol ObjectSource: AnyObject {
-    /// The number of bytes, or their limit if the client has not announced it.
-    var length: UInt64 { get }
-    /// Returns the next `count` bytes, and fewer only at the end.
-    func read(_ count: Int) async throws -> ByteBuffer
-    /// Throws unless the bytes were the intended ones, and returns their checksums as headers.
-    func verify(md5: [UInt8]) async throws -> [ObjectHeader]
-}
-
-/// Stores an object's bytes as chunks, and goes on in another volume if one fails.
+/// Stores an object's bytes as chunks, several at a time, and goes on in another volume if one fails.
 ///
 /// A writer serves one object or part, and remembers its chunks so that it can delete them again.
 struct ChunkWriter {
-    /// The most chunks in an extent, by which an upload can exceed the size limit of a volume.
-    private static let extentChunks: UInt64 = 64
-    /// The size up to which files take their ids from one assign for `sharedIDs` of them.
-    private static let smallFile: UInt64 = 128 << 10
-    private static let sharedIDs: UInt64 = 1024
+    /// One chunk on its way to one id.
+    private struct Attempt: Sendable {
+        /// The position of the chunk in its object.
+        let index: Int
+        let bytes: ByteBuffer
+        /// The most bytes from this chunk to the end.
+        let left: UInt64
+        /// The memory of the bytes, unless that is still the source's.
+        let loan: MemoryLoan?
+        var id = FileID(volume: 0, key: 0, cookie: 0)
+        var run = 0
+
+        func send(in bucket: BucketHandle) async -> Outcome {
+            do {
+                try await bucket.call(.writeFile(id.key, cookie: id.cookie, bytes), data: id.volume)
+                return .stored(index: index, id, size: UInt32(bytes.readableBytes))
+            } catch {
+                return .failed(self, error)
+            }
+        }
+    }
+
+    /// Only a failure keeps the bytes, so a loan returns even while the writer waits for its client.
+    private enum Outcome: Sendable {
+        case stored(index: Int, FileID, size: UInt32)
+        case failed(Attempt, BucketError)
+    }
+
+    private typealias Flights = ThrowingTaskGroup<Outcome, any Error>
+
+    /// How long the writer tries other volumes while it stores no chunk.
+    private static let patience = Duration.seconds(35)
 
     private let bucket: BucketHandle
-    private var extents: [Extent] = []
-    /// The number of ids that are left after the last extent.
-    private var spareIDs: UInt64 = 0
+    private var ids: ChunkIDs
+    /// The chunks in the object's order; one has no size until it is acknowledged.
+    private var chunks: [(id: FileID, size: UInt32)] = []
+    private var retries: Retries?
 
-    init(_ bucket: BucketHandle) { self.bucket = bucket }
+    init(_ bucket: BucketHandle) {
+        self.bucket = bucket
+        ids = ChunkIDs(bucket)
+    }
 
-    private var chunkSize: UInt64 { 1 << UInt64(bucket.cache.settings.chunkBits) }
+    private var chunkSize: UInt64 { bucket.cache.settings.chunkSize }
+
+    /// The acknowledged chunks, of which those with consecutive ids share an extent.
+    private var extents: [Extent] {
+        var extents: [Extent] = []
+        for (id, size) in chunks where size > 0 {
+            if let last = extents.last, UInt64(last.size) % chunkSize == 0,
+                last.keys.count < ChunkIDs.runLength, id.volume == last.first.volume,
+                id.cookie == last.first.cookie, id.key == last.keys.upperBound
+            {
+                extents[extents.count - 1].size += size
+            } else {
+                extents.append(Extent(first: id, chunkBits: bucket.cache.settings.chunkBits))
+                extents[extents.count - 1].size = size
+            }
+        }
+        return extents
+    }
 
     /// Deletes the chunks of a request that has failed, unless their record may have been installed.
     ///
@@ -104,83 +142,141 @@ struct ChunkWriter {
     mutating func write(_ source: any ObjectSource, as kind: NameRecord.Kind) async throws
         -> NameRecord
     {
-        let digest = RunningDigest(.md5)
-        var left = source.length
-        var last = ByteBuffer()
-        while left > 0 {
-            let chunk = try await source.read(Int(min(left, chunkSize)))
-            digest.update(chunk.readableBytesSpan)
-            guard left > chunkSize, chunk.readableBytes == chunkSize else {
-                last = chunk
-                break
-            }
-            try await append(chunk, of: left)
-            left -= chunkSize
+        guard source.length > chunkSize else {
+            return try await write(LastChunk(whole: source, in: bucket.environment), as: kind)
         }
-        // The last chunk waits for the verification, so a small body that is wrong stores nothing.
-        let md5 = digest.finish()
-        let checksums = try await source.verify(md5: md5)
-        let rest = UInt64(last.readableBytes)
-        if rest > 0 { try await append(last, of: rest) }
+        return try await withThrowingTaskGroup(of: Outcome.self) { flights in
+            do {
+                let (last, size) = try await stream(source, through: &flights)
+                return record(ofSize: size, endingWith: last, as: kind)
+            } catch {
+                // The caller deletes the chunks, so it has to know all that may exist.
+                while let outcome = try await flights.next() { note(outcome) }
+                throw error
+            }
+        }
+    }
+
+    /// Stores content that is one chunk at most.
+    mutating func write(_ whole: LastChunk, as kind: NameRecord.Kind) async throws -> NameRecord {
+        let size = UInt64(whole.bytes.readableBytes)
+        var attempt = try await begin(whole.bytes, of: size)
+        while let sent = attempt { attempt = try await repetition(after: sent.send(in: bucket)) }
+        return record(ofSize: size, endingWith: whole, as: kind)
+    }
+
+    private func record(ofSize size: UInt64, endingWith last: LastChunk, as kind: NameRecord.Kind)
+        -> NameRecord
+    {
         var record = bucket.environment.newRecord(kind)
-        record.etag = ETag(md5: md5)
-        record.headers = checksums
-        // An extent is empty if its first write has failed.
-        record.extents = extents.filter { $0.size > 0 }
-        precondition(
-            record.size == source.length - left + rest, "the extents hold the whole object")
+        record.etag = ETag(md5: last.md5)
+        record.headers = last.checksums
+        record.extents = extents
+        precondition(record.size == size, "the acknowledged chunks hold the whole object")
         return record
     }
 
-    /// Stores the first chunk of the `left` bytes.
-    private mutating func append(_ chunk: ByteBuffer, of left: UInt64) async throws {
-        var retries = Retries(bucket.environment, within: .seconds(35))
+    // MARK: Chunks in flight
+
+    /// Reads on while earlier chunks wait for their syncs, as far as the gateway lends memory for those.
+    private mutating func stream(_ source: any ObjectSource, through flights: inout Flights)
+        async throws -> (last: LastChunk, size: UInt64)
+    {
+        let digest = RunningDigest(.md5)
+        var left = source.length
         while true {
-            try bucket.requireTime()
-            if spareIDs == 0 { try await beginExtent(for: left) }
-            let extent = extents[extents.count - 1]
-            var id = extent.first
-            id.key = extent.keys.upperBound
-            do {
-                try await bucket.call(.writeFile(id.key, cookie: id.cookie, chunk), data: id.volume)
-                extents[extents.count - 1].size += UInt32(chunk.readableBytes)
-                spareIDs -= 1
-                return
-            } catch {
-                guard error.kind != .standby else { throw error }
-                // The failed write may have reached a disk, or may still do so. Its id is therefore
-                // deleted and never used again, and the chunk goes into a new extent.
-                // An extent of one byte stands for the one chunk.
-                var failed = Extent(first: id, chunkBits: 0)
-                failed.size = 1
-                bucket.free([failed], mayNotExist: true)
-                bucket.cache.dropIDs(for: bucket.id)
-                spareIDs = 0
-                try await retries.pause(after: error)
+            let chunk = try await source.read(Int(min(left, chunkSize)))
+            guard left > chunkSize, chunk.readableBytes == chunkSize else {
+                let last = try await LastChunk(
+                    chunk, of: source, after: digest, in: bucket.environment)
+                launch(try await begin(chunk, of: UInt64(chunk.readableBytes)), in: &flights)
+                while try await settleOne(of: &flights) {}
+                return (last, source.length - left + UInt64(chunk.readableBytes))
             }
+            let isLent = try await send(chunk, of: left, through: &flights)
+            await bucket.environment.compute(over: chunk.readableBytes) {
+                digest.update(chunk.readableBytesSpan)
+            }
+            // Without a loan, the chunk occupies the memory that the next one needs.
+            while !isLent, try await settleOne(of: &flights) {}
+            left -= chunkSize
         }
     }
 
-    /// Gets the ids for the next extent of an object that has `size` bytes left.
-    private mutating func beginExtent(for size: UInt64) async throws {
-        let cache = bucket.cache
-        let environment = bucket.environment
-        let isSmall = size <= min(Self.smallFile, chunkSize)
-        spareIDs = min(Self.extentChunks, (size + chunkSize - 1) / chunkSize)
-        if isSmall, let id = try await cache.takeID(for: bucket.id, environment) {
-            return extents.append(Extent(first: id, chunkBits: cache.settings.chunkBits))
+    /// Starts the write of a full chunk, and returns whether a loan covers it.
+    private mutating func send(_ chunk: ByteBuffer, of left: UInt64, through flights: inout Flights)
+        async throws -> Bool
+    {
+        var loan: MemoryLoan?
+        repeat {
+            loan = bucket.spare?.lend(chunkSize, to: .upload)
+        } while try await loan == nil ? settleOne(of: &flights) : false
+        launch(try await begin(chunk, of: left, loan: loan), in: &flights)
+        return loan != nil
+    }
+
+    private func launch(_ attempt: Attempt?, in flights: inout Flights) {
+        guard let attempt else { return }
+        flights.addTask { [bucket] in await attempt.send(in: bucket) }
+    }
+
+    /// Waits for the end of any attempt, and repeats it if it has failed; returns `false` if there is none.
+    private mutating func settleOne(of flights: inout Flights) async throws -> Bool {
+        guard let outcome = try await flights.next() else { return false }
+        launch(try await repetition(after: outcome), in: &flights)
+        return true
+    }
+
+    // MARK: Attempts
+
+    /// Returns the first attempt for the next chunk, or `nil` if that is empty.
+    private mutating func begin(_ bytes: ByteBuffer, of left: UInt64, loan: MemoryLoan? = nil)
+        async throws -> Attempt?
+    {
+        guard bytes.readableBytes > 0 else { return nil }
+        let attempt = try await withNewID(
+            Attempt(index: chunks.count, bytes: bytes, left: left, loan: loan))
+        chunks.append((attempt.id, 0))
+        return attempt
+    }
+
+    private mutating func withNewID(_ attempt: Attempt) async throws -> Attempt {
+        try bucket.requireTime()
+        var attempt = attempt
+        attempt.id = try await ids.take(for: attempt.left)
+        attempt.run = ids.run
+        return attempt
+    }
+
+    /// Takes note of an outcome, and returns the next attempt if its chunk needs one.
+    private mutating func repetition(after outcome: Outcome) async throws -> Attempt? {
+        note(outcome)
+        guard case .failed(let attempt, let error) = outcome else { return nil }
+        guard error.kind != .standby else { throw error }
+        // The chunks that were in flight together share one pause and one new run of ids.
+        if attempt.run == ids.run {
+            ids.endRun()
+            var paced = retries ?? Retries(bucket.environment, within: Self.patience)
+            try await paced.pause(after: error)
+            retries = paced
         }
-        var request = LeaderRequest(.assign, bucket.name, volume: bucket.id)
-        request.count = isSmall ? Self.sharedIDs : spareIDs
-        // Most shared ids may stay unused, and must not make the leader take the volume for full.
-        request.bytes = isSmall ? 1 : min(size, chunkSize)
-        let reply = try await environment.askPatiently(request)
-        cache.note(reply, for: .data(reply.volume), now: environment.now)
-        var id = FileID(volume: reply.volume, key: reply.key, cookie: reply.cookie)
-        extents.append(Extent(first: id, chunkBits: cache.settings.chunkBits))
-        guard isSmall else { return }
-        id.key += 1
-        cache.keepIDs(from: id, count: request.count - 1, for: bucket.id, now: environment.now)
+        return try await withNewID(attempt)
+    }
+
+    private mutating func note(_ outcome: Outcome) {
+        switch outcome {
+        case .stored(let index, let id, let size):
+            assert(chunks[index].size == 0, "a chunk has one attempt at a time")
+            chunks[index] = (id, size)
+            retries = nil
+        case .failed(let attempt, let error):
+            guard error.kind != .standby else { return }
+            // The failed write may have reached a disk, or may still do so. Its id is therefore
+            // deleted and never used again. An extent of one byte stands for the one chunk.
+            var failed = Extent(first: attempt.id, chunkBits: 0)
+            failed.size = 1
+            bucket.free([failed], mayNotExist: true)
+        }
     }
 }
 

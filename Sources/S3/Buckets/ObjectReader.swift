@@ -7,6 +7,32 @@ package typealias SavedChunks = @Sendable (FileID) async -> ByteBuffer?
 
 /// Reads a range of one version of an object, chunk by chunk.
 package final class ObjectReader: ObjectSource {
+    /// A part of one chunk.
+    private struct Piece: Sendable {
+        let id: FileID
+        let start: UInt64
+        let count: UInt64
+
+        func fetch(in bucket: BucketHandle, from saved: SavedChunks?) async throws -> ByteBuffer {
+            let bytes: ByteBuffer? =
+                if let saved {
+                    await saved(id).flatMap {
+                        $0.getSlice(at: $0.readerIndex + Int(start), length: Int(count))
+                    }
+                } else {
+                    try await bucket.call(
+                        .readFile(
+                            id.key, cookie: id.cookie, offset: UInt32(start), count: UInt32(count)),
+                        data: id.volume
+                    ).bytes
+                }
+            guard let bytes, bytes.readableBytes == count else {
+                throw BucketError(.failed, "volume \(id.volume) has sent a chunk of the wrong size")
+            }
+            return bytes
+        }
+    }
+
     package let record: NameRecord
     package let range: Range<UInt64>
     private let bucket: BucketHandle
@@ -20,15 +46,37 @@ package final class ObjectReader: ObjectSource {
     private var unfetched: UInt64
     /// The bytes that have arrived, and that the caller has not taken yet.
     private var fetched = ByteBuffer()
+    /// The piece after those, if it has been asked for already.
+    private var ahead: ReadAhead?
 
     /// Fetches the first chunk, so that most failures come before the response has begun.
     ///
     /// With `saved`, the chunks come from there instead of the cluster.
-    package init(
+    package convenience init(
         _ range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle,
-        pieceLimit: UInt64 = .max,
-        from saved: SavedChunks? = nil
+        pieceLimit: UInt64 = .max, from saved: SavedChunks? = nil
     ) async throws {
+        self.init(unread: range, of: record, in: bucket, pieceLimit: pieceLimit, from: saved)
+        fetched = try await fetch() ?? ByteBuffer()
+    }
+
+    /// Reads from the whole object's `content`, which has come with its record.
+    convenience init(
+        _ range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle, content: ByteBuffer
+    ) {
+        self.init(unread: range, of: record, in: bucket, pieceLimit: .max, from: nil)
+        let start = content.readerIndex + Int(range.lowerBound)
+        guard let bytes = content.getSlice(at: start, length: range.count) else {
+            preconditionFailure("the content is the whole object")
+        }
+        fetched = bytes
+        unfetched = 0
+    }
+
+    private init(
+        unread range: Range<UInt64>, of record: NameRecord, in bucket: BucketHandle,
+        pieceLimit: UInt64, from saved: SavedChunks?
+    ) {
         precondition(range.upperBound <= record.size, "the range lies within the object")
         self.record = record
         self.range = range
@@ -38,7 +86,6 @@ package final class ObjectReader: ObjectSource {
         extents = record.extents[...]
         offset = range.lowerBound
         unfetched = UInt64(range.count)
-        fetched = try await next() ?? ByteBuffer()
     }
 
     package var length: UInt64 { UInt64(range.count) }
@@ -46,39 +93,49 @@ package final class ObjectReader: ObjectSource {
     /// Whether the rest of the range is in memory.
     package var isFetched: Bool { unfetched == 0 }
 
-    /// Returns the next bytes, or `nil` at the end.
+    /// Returns the next bytes, or `nil` at the end, and fetches the following ones meanwhile.
     package func next() async throws -> ByteBuffer? {
-        if fetched.readableBytes > 0 { return exchange(&fetched, with: ByteBuffer()) }
+        let bytes =
+            fetched.readableBytes > 0 ? exchange(&fetched, with: ByteBuffer()) : try await fetch()
+        if ahead == nil, let piece = nextPiece(),
+            let loan = bucket.spare?.lend(piece.count, to: .download)
+        {
+            ahead = ReadAhead(in: bucket.environment, loan) { [bucket, saved] in
+                try await piece.fetch(in: bucket, from: saved)
+            }
+        }
+        return bytes
+    }
+
+    private func fetch() async throws -> ByteBuffer? {
+        guard let piece = nextPiece() else { return nil }
+        let bytes: ByteBuffer
+        if let early = try await ahead.take()?.bytes() {
+            bytes = early
+        } else {
+            bytes = try await piece.fetch(in: bucket, from: saved)
+        }
+        offset += piece.count
+        unfetched -= piece.count
+        return bytes
+    }
+
+    /// Returns the first part of the range that has not been fetched.
+    private func nextPiece() -> Piece? {
+        guard unfetched > 0 else { return nil }
         while let first = extents.first, offset >= first.size {
             offset -= UInt64(extents.removeFirst().size)
         }
-        guard unfetched > 0 else { return nil }
         guard let extent = extents.first else {
             preconditionFailure("a get returns its whole range, or an error")
         }
         let (chunk, start) = offset.quotientAndRemainder(dividingBy: extent.chunkSize)
-        let count = min(
-            unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset)
         var id = extent.first
         id.key += chunk
-        let bytes: ByteBuffer? =
-            if let saved {
-                await saved(id).flatMap {
-                    $0.getSlice(at: $0.readerIndex + Int(start), length: Int(count))
-                }
-            } else {
-                try await bucket.call(
-                    .readFile(
-                        id.key, cookie: id.cookie, offset: UInt32(start), count: UInt32(count)),
-                    data: id.volume
-                ).bytes
-            }
-        guard let bytes, bytes.readableBytes == count else {
-            throw BucketError(.failed, "volume \(id.volume) has sent a chunk of the wrong size")
-        }
-        offset += count
-        unfetched -= count
-        return bytes
+        return Piece(
+            id: id, start: start,
+            count: min(
+                unfetched, pieceLimit, extent.chunkSize - start, UInt64(extent.size) - offset))
     }
 
     // MARK: As the source of a copy

@@ -19,6 +19,13 @@ struct Records {
     /// Swapping a record with itself changes nothing, but proves that all members have it.
     @discardableResult
     func swap(_ key: NeedleKey, from old: NameRecord?, to new: NameRecord?) async throws -> Bool {
+        try await attempt(key, from: old, to: new, anticipates: false).isSwapped
+    }
+
+    /// Tries a swap; a refused one that `anticipates` may return the record that is in its way.
+    private func attempt(
+        _ key: NeedleKey, from old: NameRecord?, to new: NameRecord?, anticipates: Bool
+    ) async throws -> (isSwapped: Bool, present: NameRecord?) {
         if let new, new.tag != old?.tag {
             assert(RecordKey.admits(new.kind, at: key), "a scan in key order meets parts first")
             assert(new.kind != .openUpload || old == nil, "an upload never opens again")
@@ -27,32 +34,42 @@ struct Records {
             throw BucketError(.tooLarge, "the data is in too many pieces: begin a new upload")
         }
         do {
-            try await bucket.call(.change(key, expected: old?.tag, new: new))
-            return true
+            let present = try await bucket.call(
+                .change(key, expected: old?.tag, new: new), anticipates: anticipates
+            ).records.first
+            return (present == nil, present)
         } catch {
             // The gateway that sealed the bucket may have died, so this one finishes its work.
             if error.kind == .sealed, try await BucketLife(bucket).finishDeletion() {
                 throw bucket.absence
             }
             guard error.kind == .conflict || error.kind == .sealed else { throw error }
-            return false
+            return (false, nil)
         }
     }
 
     /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns both.
     ///
     /// What was read may still be undone. So even if `decide` throws, or changes nothing, all members
-    /// confirm the record before the client hears of it.
+    /// confirm the record before the client hears of it. With `isUnread`, `seen` is only assumed.
     @discardableResult
-    func update(_ key: NeedleKey, seen: NameRecord?, _ decide: (NameRecord?) throws -> NameRecord?)
+    func update(
+        _ key: NeedleKey, seen: NameRecord?, isUnread: Bool = false,
+        _ decide: (NameRecord?) throws -> NameRecord?
+    )
         async throws -> (old: NameRecord?, new: NameRecord?)
     {
         var retries = Retries(bucket.environment)
         var old = seen
+        var isUnread = isUnread
         while true {
             let verdict = Result { try decide(old) }
             let new = if case .success(let new) = verdict { new } else { old }
-            if try await swap(key, from: old, to: new) { return (old, try verdict.get()) }
+            let (isSwapped, present) = try await attempt(
+                key, from: old, to: new, anticipates: exchange(&isUnread, with: false))
+            if isSwapped { return (old, try verdict.get()) }
+            old = present
+            guard present == nil else { continue }
             try await retries.pause(
                 after: BucketError(.unavailable, "too many requests change this name"))
             old = try await read(key)

@@ -174,6 +174,11 @@ extension ClusterLink.OnLoop: BucketEnvironment {
     package func spawn(_ work: @escaping @Sendable () async -> Void) {
         loop.spawn(work)
     }
+
+    package func compute(over bytes: Int, _ work: () -> Void) async {
+        await Calculation.run(over: bytes, work)
+    }
+
     package var now: Duration { link.clock.elapsed }
     package var wallClock: UInt64 { WallClock.nanoseconds / 1_000_000 }
     package func random() -> UInt64 { link.generator.withLock { $0.next() } }

@@ -154,8 +154,7 @@ package final class S3Gateway: RequestHandler {
                 operation, call, everyone: await context.settings(of: read).everyone)
         }
         try Operation.checkFeatures(of: call)
-        let isUpload = [.putObject, .postObject, .beginUpload, .createBucket].contains(operation)
-        guard isUpload, try ACLCalls.asksForPublic(call), let bucket = call.bucket else {
+        guard operation.takesACL, try ACLCalls.asksForPublic(call), let bucket = call.bucket else {
             return try await perform(operation, context)
         }
         let response = try await perform(operation, context)

@@ -1,3 +1,4 @@
+import Buckets
 import Locks
 import Metrics
 
@@ -6,7 +7,7 @@ import Metrics
 /// A caller may hold only a multiple of what is still free. It therefore gets much of an idle
 /// gateway, and however many requests it makes, some memory is left for the next caller. Several
 /// such callers would leave next to nothing, so a reserve is kept for those who hold little.
-final class TransferMemory: Sendable {
+final class TransferMemory: SpareMemory {
     /// What one request holds, which returns when the request releases it.
     final class Share {
         /// The size up to which a transfer counts as small.
@@ -35,7 +36,7 @@ final class TransferMemory: Sendable {
         var pieceLimit: UInt64 {
             memory.state.withLock { [claimant, limit = memory.limit] state in
                 // Whole chunks are fastest, so only a gateway that begins to fill up cuts them.
-                guard state.used >= limit / 8 else { return .max }
+                guard state.isBusy(of: limit) else { return .max }
                 let fits = state.allows(
                     Self.busyPieceBytes, to: claimant, of: limit, isFavored: false)
                 return fits ? Self.busyPieceBytes : Self.smallBytes
@@ -92,7 +93,11 @@ final class TransferMemory: Sendable {
         /// The least that a group may take from the reserve, which is enough for one chunk.
         private static let leastAllowance: UInt64 = 2 << 20
 
+        /// The most that uploads borrow together, which stays within what one volume lets wait.
+        private static let uploadLoanLimit: UInt64 = 24 << 20
+
         private(set) var used: UInt64 = 0
+        private var uploadLoans: UInt64 = 0
         private var groups: [Claimant.Group: UInt64] = [:]
         private var addresses: [Claimant: UInt64] = [:]
 
@@ -110,6 +115,27 @@ final class TransferMemory: Sendable {
             guard claimant.isPublic else { return ofGroup <= room * Self.keyWeight }
             return ofGroup <= room * Self.publicWeight
                 && addresses[claimant, default: 0] + count <= room * Self.addressWeight
+        }
+
+        func isBusy(of limit: UInt64) -> Bool { used >= limit / 8 }
+
+        /// Takes memory that belongs to no caller, but never so much that the gateway becomes busy.
+        mutating func lend(_ count: UInt64, to direction: MemoryLoan.Direction, of limit: UInt64)
+            -> Bool
+        {
+            var new = self
+            new.used += count
+            if direction == .upload { new.uploadLoans += count }
+            guard !new.isBusy(of: limit), new.uploadLoans <= Self.uploadLoanLimit else {
+                return false
+            }
+            self = new
+            return true
+        }
+
+        mutating func takeBack(_ count: UInt64, from direction: MemoryLoan.Direction) {
+            used -= count
+            if direction == .upload { uploadLoans -= count }
         }
 
         mutating func add(_ change: Int64, for claimant: Claimant) {
@@ -130,6 +156,11 @@ final class TransferMemory: Sendable {
     init(limit: UInt64) { self.limit = limit }
 
     var used: UInt64 { state.withLock { $0.used } }
+
+    func lend(_ bytes: UInt64, to direction: MemoryLoan.Direction) -> MemoryLoan? {
+        guard state.withLock({ $0.lend(bytes, to: direction, of: limit) }) else { return nil }
+        return MemoryLoan { self.state.withLock { $0.takeBack(bytes, from: direction) } }
+    }
 
     private func refusal() -> S3Error {
         refusals.add(1, ordering: .relaxed)

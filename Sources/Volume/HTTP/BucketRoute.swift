@@ -32,18 +32,20 @@ package struct BucketRoute: Sendable {
         guard Self.memory.take(Int(length)) else {
             return fail(exchange, BucketError(.unavailable, "the server is overloaded"))
         }
+        let anticipates = request.hasHeader(HostRequest.anticipationHeader)
         exchange.readBody(limit: length) { result in
             let body = try? result.get()
             exchange.loop.spawn {
-                await respond(to: body ?? ByteBuffer(), exchange)
+                await respond(to: body ?? ByteBuffer(), anticipates: anticipates, exchange)
                 Self.memory.release(Int(length))
             }
         }
     }
 
-    private func respond(to body: ByteBuffer, _ exchange: Exchange) async {
+    private func respond(to body: ByteBuffer, anticipates: Bool, _ exchange: Exchange) async {
         do {
-            let request = try HostRequest(decoding: body)
+            var request = try HostRequest(decoding: body)
+            request.anticipates = anticipates
             let reply = try await service.buckets.perform(
                 request, on: exchange.loop, inputEnd: exchange.inputEnd)
             exchange.respond(200, body: .bytes(reply.body(for: request)))

@@ -14,6 +14,7 @@ extension ClientRequest {
         if let token = keys.sign(HostRequest.tokenSubject, for: .server) {
             headers.append(("Authorization", "Bearer \(token)"))
         }
+        if request.anticipates { headers.append(("\(HostRequest.anticipationHeader)", "1")) }
         var head = ClientRequest.head("POST", HostRequest.path, to: server, headers: headers)
         head.writeImmutableBuffer(fields)
         self.init(

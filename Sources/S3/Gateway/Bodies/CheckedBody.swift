@@ -92,7 +92,7 @@ final class CheckedBody: ObjectSource {
 
     /// Collects bytes in a buffer that grows as they arrive, so that a slow client holds little.
     ///
-    /// The caller must have released the bytes of the previous call.
+    /// The caller must have released the bytes of the previous call, or have a loan for them.
     func read(_ count: Int) async throws -> ByteBuffer {
         memory.giveBack(UInt64(exchange(&held, with: 0)))
         // A reader that asks for more than its first bytes has stored those.

@@ -55,7 +55,7 @@ private final class SummingSource: ObjectSource {
 
     func read(_ count: Int) async throws -> ByteBuffer {
         let bytes = try await source.read(count)
-        checksum.update(bytes)
+        await Calculation.run(over: bytes.readableBytes) { checksum.update(bytes) }
         return bytes
     }
 

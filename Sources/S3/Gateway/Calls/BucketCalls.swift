@@ -7,8 +7,8 @@ import S3Client
 
 /// The calls for a bucket as a whole, other than its listings.
 struct BucketCalls {
-    private static let deleteLimit = 1000
-    /// The number of buckets or names that one call works on at a time.
+    private static let deleteLimit = Removal.batchLimit
+    /// The number of buckets that one call asks at a time.
     private static let window = 64
 
     let context: CallContext
@@ -23,7 +23,7 @@ struct BucketCalls {
         }
         let names = all.prefix(try context.call.number("max-buckets", in: 1...10_000) ?? .max)
         // A bucket whose servers are down is listed all the same, without its true time.
-        let times = await concurrently(names.map(context.bucket)) {
+        let times = await names.map(context.bucket).mapConcurrently(window: window) {
             try await BucketLife($0).creationTime()
         }
         return .document("ListAllMyBucketsResult") { xml in
@@ -38,33 +38,6 @@ struct BucketCalls {
             }
             xml.add("Prefix", query["prefix"])
             if names.count < all.count { xml.add("ContinuationToken", names.last) }
-        }
-    }
-
-    /// Works on a few items at a time; after an outage the rest fail too, instead of each waiting for it.
-    private static func concurrently<Item: Sendable, Value: Sendable>(
-        _ items: [Item], _ work: @escaping @Sendable (Item) async throws -> Value
-    ) async -> [Result<Value, S3Error>] {
-        await withTaskGroup(of: (Int, Result<Value, S3Error>).self) { group in
-            let skipped = S3Error(.serviceUnavailable, "the bucket is unavailable: try again")
-            var results = [Result<Value, S3Error>](repeating: .failure(skipped), count: items.count)
-            for (index, item) in items.enumerated() {
-                // Once the window is full, each new item waits for an earlier one.
-                if index >= window, let (done, result) = await group.next() {
-                    results[done] = result
-                    if case .failure(let error) = result, error.status == 503 { break }
-                }
-                group.addTask {
-                    do {
-                        let value = try await work(item)
-                        return (index, .success(value))
-                    } catch {
-                        return (index, .failure(S3Error(error)))
-                    }
-                }
-            }
-            for await (done, result) in group { results[done] = result }
-            return results
         }
     }
 
@@ -123,6 +96,19 @@ struct BucketCalls {
         }
     }
 
+    /// Checks and authorizes one object of a batch delete.
+    private func item(for object: XMLTree) throws -> BatchDelete.Item {
+        let name = try context.call.objectKey(object.all("Key")[0].bytes)
+        try S3Call.check(name: name)
+        try S3Call.check(version: object["VersionId"].flatMap { $0.isEmpty ? nil : $0 })
+        try context.identity.require(.write, bucket.name, name)
+        guard object["Size"] == nil, object["LastModifiedTime"] == nil else {
+            throw S3Error.notImplemented("conditions on size and time")
+        }
+        let conditions = Conditions(match: object["ETag"])
+        return BatchDelete.Item(name) { try conditions.require($0) }
+    }
+
     /// Serves DeleteObjects, in which each object is authorized, and can fail, by itself.
     func deleteObjects() async throws -> S3Response {
         // A missing bucket fails the request, and not each of its objects.
@@ -136,21 +122,8 @@ struct BucketCalls {
                 .malformedXML,
                 "the document must have 1 to \(Self.deleteLimit) objects, each with a Key")
         }
-        let names = objects.map { object in
-            Result { try context.call.objectKey(object.all("Key")[0].bytes) }
-        }
-        let results = await Self.concurrently(Array(zip(objects, names))) {
-            [bucket, identity = context.identity] object, key in
-            let name = try key.get()
-            try S3Call.check(name: name)
-            try S3Call.check(version: object["VersionId"].flatMap { $0.isEmpty ? nil : $0 })
-            try identity.require(.write, bucket.name, name)
-            guard object["Size"] == nil, object["LastModifiedTime"] == nil else {
-                throw S3Error.notImplemented("conditions on size and time")
-            }
-            try await BucketObject(name, in: bucket).delete(
-                if: Conditions(match: object["ETag"]).require)
-        }
+        let items = objects.map { object in Result { try item(for: object) } }
+        let results = await BatchDelete(in: bucket).run(items).map { $0.mapError(S3Error.init) }
         log(zip(objects, results))
         // Clients repeat a failed request, but not the failed names of a successful one.
         for case .failure(let error) in results where error.status == 503 { throw error }

@@ -109,7 +109,9 @@ final class CallContext {
         form = (body, policy?.lengths ?? 0...Self.contentLimit)
     }
 
-    func bucket(_ name: BucketName) -> BucketHandle { BucketHandle(name, cluster, shared.cache) }
+    func bucket(_ name: BucketName) -> BucketHandle {
+        BucketHandle(name, cluster, shared.cache, spare: shared.memory)
+    }
 
     func settings(of name: BucketName) async throws -> SettingsCache.Entry {
         try await shared.settings.entry(of: bucket(name), now: cluster.now)
@@ -160,7 +162,7 @@ final class CallContext {
 
     /// Takes the memory for passing on stored content of this length, which is about to be fetched.
     func reserve(forContent length: UInt64) throws {
-        try memory.take(min(length, 1 << UInt64(shared.cache.settings.chunkBits)))
+        try memory.take(min(length, shared.cache.settings.chunkSize))
     }
 
     /// Returns the content of a put, which is the body or the file of a form.

@@ -10,7 +10,7 @@ struct ObjectCalls {
 
     private var call: S3Call { context.call }
 
-    /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:if:)`` has the steps.
+    /// Serves PutObject and CopyObject; ``BucketObject/put(_:headers:isUnconditional:if:)`` has the steps.
     func put() async throws -> S3Response {
         guard call.query["partNumber"] == nil else {
             throw S3Error(.invalidArgument, "a part needs its uploadId")
@@ -19,12 +19,13 @@ struct ObjectCalls {
             throw S3Error.notImplemented("Content-Range in a put")
         }
         let isCopy = call["x-amz-copy-source"] != nil
+        let conditions = Conditions(ofChange: call)
         let record =
             isCopy
             ? try await copy()
             : try await object.put(
                 context.content(), headers: call.objectHeaders(),
-                if: Conditions(ofChange: call).require)
+                isUnconditional: conditions.isEmpty, if: conditions.require)
         var response: S3Response = isCopy ? .copied(record, "CopyObjectResult") : .stored(record)
         await context.announceExpiry(of: record, in: object.bucket, to: &response)
         return response

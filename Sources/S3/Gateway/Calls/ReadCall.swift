@@ -75,12 +75,14 @@ struct ReadCall {
         return (response, call.http.method == .get ? range : 0..<0)
     }
 
-    /// Sends the stored bytes; ``BucketObject/get(pieceLimit:_:)`` has the steps.
+    /// Sends the stored bytes; ``BucketObject/get(pieceLimit:expectsContent:_:)`` has the steps.
     private func getAsStored() async throws -> S3Response {
         var response = S3Response()
         let pieceLimit = context.memory.pieceLimit
         // The head is made anew for each version that the get tries, so it fits the bytes that follow.
-        let reader = try await object.get(pieceLimit: pieceLimit) { record in
+        let reader = try await object.get(
+            pieceLimit: pieceLimit, expectsContent: call.http.method == .get
+        ) { record in
             let range: Range<UInt64>
             (response, range) = try head(of: record)
             try context.reserve(forContent: min(pieceLimit, UInt64(range.count)))

@@ -26,6 +26,10 @@ struct Conditions: Sendable {
         match = match?.listItems.filter { !$0.hasPrefix("W/") }.joined(separator: ",")
     }
 
+    var isEmpty: Bool {
+        match == nil && noneMatch == nil && modifiedSince == nil && unmodifiedSince == nil
+    }
+
     /// Returns whether a header's list of ETags has the record's, or `*`.
     private static func lists(_ record: NameRecord, _ tags: String) -> Bool {
         tags.listItems.contains {

@@ -45,6 +45,11 @@ enum Operation: CaseIterable {
         ("x-amz-if-match-", []), ("x-amz-security-token", []),
     ]
 
+    /// Whether the call creates something for which its headers can name an ACL.
+    var takesACL: Bool {
+        self == .putObject || self == .postObject || self == .beginUpload || self == .createBucket
+    }
+
     /// Throws if a header or version asks for a missing feature.
     static func checkFeatures(of call: S3Call) throws {
         for (name, value) in call.headers.items where name.hasPrefix("x-amz-") && !value.isEmpty {

@@ -31,7 +31,7 @@ final class SettingsCache: Sendable {
         let name = bucket.name
         let (known, changes) = try state.withLock { state -> (Entry?, Int) in
             if let known = state.entries[name],
-                now < known.readAt + lifetime / (known.isRenewing ? 1 : 2)
+                case let age = now - known.readAt, (known.isRenewing ? age : age + age) < lifetime
             {
                 return (known.entry, 0)
             }

@@ -1,4 +1,5 @@
 import BucketMessages
+import Bytes
 import Model
 
 /// A bug that is planted in what a gateway, a replica or the leader sends and hears, to show that a check catches it.
@@ -9,6 +10,10 @@ enum BucketPlant: CaseIterable, Sendable {
     case unknownAsRefused
     /// A repeated delete that finds nothing counts as acknowledged.
     case unknownAsDeleted
+    /// A batch delete takes an interrupted removal for an acknowledged one.
+    case unknownRemovalAsDeleted
+    /// A put deletes a failed chunk together with the next, which was in flight and stays in its record.
+    case chunkDeletedInFlight
     /// A completion does not close its upload.
     case unclosedUpload
     /// A repeated part forgets the files that it replaces.
@@ -64,7 +69,7 @@ enum BucketPlant: CaseIterable, Sendable {
         case .unconfirmed, .noLease, .memberWithoutPromise, .leaderWithoutPromise, .deposedLeader: 1
         case .reducedForGood, .needlessReduction: 11
         case .expiryByGatewayClock, .outageAsLoss, .namesLookEmpty: 4
-        case .unknownAsDeleted, .noSeal, .unconditionalRewind: 2
+        case .unknownAsDeleted, .unknownRemovalAsDeleted, .noSeal, .unconditionalRewind: 2
         case .rewindAcrossGap, .rewindAcrossVacuum, .rewindByOneMember: 12
         case .noDeletion: 6
         default: 5
@@ -98,6 +103,13 @@ final class BucketPlanter {
         case (.unclosedUpload, .change(_, _, let new)) where new?.kind == .closedUpload:
             return reply
         case (.noDeletion, .deleteFiles), (.unconfirmed, .change(_, nil, nil)): return reply
+        case (.unknownRemovalAsDeleted, .remove(let removals)):
+            reply = try await deliver(request)
+            reply.bytes = ByteBuffer(
+                bytes: removals.map { _ in Removal.Outcome.acknowledged.rawValue })
+            return reply
+        case (.chunkDeletedInFlight, .deleteFiles(let keys, let cookie)):
+            request.operation = .deleteFiles(keys + keys.map { $0 + 1 }, cookie: cookie)
         case (.noSeal, .change(RecordKey.seal, _, let new)):
             seal = new
             return reply

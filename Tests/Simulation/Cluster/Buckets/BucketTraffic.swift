@@ -35,6 +35,10 @@ final class BucketTraffic: @unchecked Sendable {
         let name = names[isPassing ? 0 : world.pick(0...names.count - 1)]
         for _ in 0..<(world.chance(30) ? 3 : 1) {
             let client = client(bucket)
+            // Every server fails these chunks, which therefore have to go under other ids.
+            client.request.losesWrite = { [world] key in
+                key % 31 == 0 ? world.pick(0...30) * millisecond : nil
+            }
             launch { [self] in
                 switch world.pick(1...(isPassing ? 32 : 20)) {
                 case 1...3: try await client.put(name)
@@ -46,6 +50,9 @@ final class BucketTraffic: @unchecked Sendable {
                 case 11...12: try await upload(name, in: bucket)
                 case 13...15: try await client.get(name)
                 case 16...18: try await client.list()
+                case 20 where !isPassing:
+                    let other = names[world.pick(0...names.count - 1)]
+                    try await client.deleteAll([(name, nil), (other, world.chance(30) ? 0 : nil)])
                 case 19...23: try await client.delete(name)
                 case 24...27: try await BucketLife(client.bucket).delete()
                 default: try await BucketLife(client.bucket).create()

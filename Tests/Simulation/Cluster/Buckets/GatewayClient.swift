@@ -55,35 +55,64 @@ struct GatewayClient: Sendable {
     )
         async throws
     {
-        let change = NameHistory.Change(expected: expected, new: new, began: world.now)
-        history(name).changes.append(change)
-        defer {
-            world.coverage.count("changes of names: \(change.outcome)")
-            world.tell("\(bucket.name) \(String(RecordKey.object(name), radix: 16)): \(change)")
-        }
+        let change = begin(name, from: expected, to: new)
         do {
-            try await body {
-                if let expected, expected != version($0?.etag) { throw ConditionFailed() }
-            }
-            change.end(.acknowledged, at: world.now)
+            try await body { try require(expected, of: $0) }
+            end(change, of: name, .success(()))
         } catch {
-            let kind = (error as? BucketError)?.kind
-            change.end(
-                kind == nil ? .conditionFailed : kind == .unknown ? .unknown : .refused,
-                at: world.now)
+            end(change, of: name, .failure(error))
             throw error
         }
     }
 
-    func put(_ name: [UInt8], if expected: Version? = nil) async throws {
-        let content = newBytes()
+    private func require(_ expected: Version?, of record: NameRecord?) throws {
+        if let expected, expected != version(record?.etag) { throw ConditionFailed() }
+    }
+
+    private func begin(_ name: [UInt8], from expected: Version?, to new: Version)
+        -> NameHistory.Change
+    {
+        let change = NameHistory.Change(expected: expected, new: new, began: world.now)
+        history(name).changes.append(change)
+        return change
+    }
+
+    private func end(
+        _ change: NameHistory.Change, of name: [UInt8], _ result: Result<Void, any Error>
+    ) {
+        if case .failure(let error) = result {
+            let kind = (error as? BucketError)?.kind
+            change.end(
+                kind == nil ? .conditionFailed : kind == .unknown ? .unknown : .refused,
+                at: world.now)
+        } else {
+            change.end(.acknowledged, at: world.now)
+        }
+        world.coverage.count("changes of names: \(change.outcome)")
+        world.tell("\(bucket.name) \(String(RecordKey.object(name), radix: 16)): \(change)")
+    }
+
+    func put(_ name: [UInt8], if expected: Version? = nil, content: [UInt8]? = nil) async throws {
+        let content = content ?? newBytes()
         try await change(
             name, from: expected,
             to: register(content, as: ETag(md5: HashFunction.md5.digest(content)))
         ) {
             _ = try await BucketObject(name, in: bucket).put(
-                MemorySource(content), headers: [], if: $0)
+                MemorySource(content), headers: [], isUnconditional: expected == nil, if: $0)
         }
+    }
+
+    /// Sends a batch delete, and throws the first error of its names.
+    func deleteAll(_ names: [(name: [UInt8], expected: Version?)]) async throws {
+        let changes = names.map { begin($0.name, from: $0.expected, to: 0) }
+        let results = await BatchDelete(in: bucket).run(
+            names.map { name, expected in
+                .success(BatchDelete.Item(name) { try require(expected, of: $0) })
+            })
+        for index in names.indices { end(changes[index], of: names[index].name, results[index]) }
+        world.coverage.count("batch deletes")
+        for result in results { try result.get() }
     }
 
     func delete(_ name: [UInt8], if expected: Version? = nil) async throws {

@@ -115,6 +115,8 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
 
     private var site: BucketSite { request.gateway.site }
 
+    func compute(over bytes: Int, _ work: () -> Void) { work() }
+
     private func version(of record: NameRecord) -> NameHistory.Version {
         site.checker.versions["\(record.etag)"] ?? -1
     }

@@ -2,11 +2,12 @@ import Platform
 import BucketMessages
 import Buckets
 import Bytes
+import Locks
 import Model
 import ReplicaControl
 
 /// One life of a gateway, which can be paused and killed.
-final class SimulatedGateway: @unchecked Sendable {
+final class SimulatedGateway: SpareMemory, @unchecked Sendable {
     // Only the world's thread uses it.
     /// The numbers of gateways in the network, between those of servers and masters.
     static let nodes = 6..<9
@@ -18,6 +19,11 @@ final class SimulatedGateway: @unchecked Sendable {
     var pausedUntil: Ticks = 0
     /// When each server that answers no ping is found to be silent.
     var silences: [String: Ticks] = [:]
+    /// The number of chunks for which the gateway still has spare memory.
+    private let spareChunks = Mutex(4)
+
+    /// Whether the servers treat this gateway as those of release 0.6 would.
+    var meetsOldServers: Bool { node == Self.nodes.last }
 
     init(_ site: BucketSite, node: Int = nodes.lowerBound, sweepWait: Duration) {
         var settings = BucketSettings()
@@ -28,6 +34,14 @@ final class SimulatedGateway: @unchecked Sendable {
         self.site = site
         self.node = node
         cache = BucketCache(settings)
+    }
+
+    var hasAllLoansBack: Bool { spareChunks.withLock { $0 == 4 } }
+
+    func lend(_ bytes: UInt64, to direction: MemoryLoan.Direction) -> MemoryLoan? {
+        guard spareChunks.withLock({ $0 > 0 }) else { return nil }
+        spareChunks.withLock { $0 -= 1 }
+        return MemoryLoan { self.spareChunks.withLock { $0 += 1 } }
     }
 }
 
@@ -41,6 +55,11 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     var holdsBefore, holdsAfter: Selection?
     private(set) var isHeld = false
     private(set) var scans = 0
+    private(set) var calls = 0
+    private(set) var mostCallsAtOnce = 0
+    private var callsAtOnce = 0
+    /// Returns after what time the reply to a chunk's write, which has arrived, is given up for lost.
+    var losesWrite: ((NeedleKey) -> Ticks?)?
     /// A server that the request cannot reach.
     var avoided: String?
     var reachesData = true
@@ -51,7 +70,9 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     private var site: BucketSite { gateway.site }
     private var world: World { site.world }
 
-    func bucket(_ name: BucketName) -> BucketHandle { BucketHandle(name, self, gateway.cache) }
+    func bucket(_ name: BucketName) -> BucketHandle {
+        BucketHandle(name, self, gateway.cache, spare: gateway)
+    }
 
     /// Waits while the gateway is paused, and throws once it is dead.
     private func proceed(orThrow kind: BucketError.Kind) async throws(BucketError) {
@@ -116,6 +137,12 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     private func deliver(_ request: HostRequest, to url: String, timeout: Duration)
         async throws(BucketError) -> HostReply
     {
+        calls += 1
+        callsAtOnce += 1
+        mostCallsAtOnce = max(mostCallsAtOnce, callsAtOnce)
+        defer { callsAtOnce -= 1 }
+        let loss: Ticks? =
+            if case .writeFile(let key, _, _) = request.operation { losesWrite?(key) } else { nil }
         await hold { holdsBefore?(request.operation) == true }
         try await proceed(orThrow: .unavailable)
         let machine = world.machine(at: url)
@@ -137,7 +164,12 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         if request.operation.isScan { scans += 1 }
         await hold { holdsAfter?(request.operation) == true }
         try await proceed(orThrow: .unknown)
-        guard let result else { throw BucketError(.unknown, "no response") }
+        if let loss {
+            await wait(loss)
+            world.coverage.count(
+                callsAtOnce > 1 ? "chunks lost beside others" : "chunks lost alone")
+        }
+        guard let result, loss == nil else { throw BucketError(.unknown, "no response") }
         return try HostReply(body: result.get(), for: request)
     }
 
@@ -146,8 +178,13 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     > {
         var bytes = request.encoded
         bytes.writeImmutableBuffer(request.payload)
-        do {
-            let reply = try await site.perform(HostRequest(decoding: bytes), on: server)
+        do throws(BucketError) {
+            var received = try HostRequest(decoding: bytes)
+            received.anticipates = request.anticipates && !gateway.meetsOldServers
+            if gateway.meetsOldServers, case .remove = received.operation {
+                throw BucketError(.failed, "the request comes from a later release")
+            }
+            let reply = try await site.perform(received, on: server)
             return .success(reply.body(for: request))
         } catch {
             world.tell(
@@ -163,6 +200,7 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     }
 
     func spawn(_ work: @escaping @Sendable () async -> Void) { world.timeline.spawn(work) }
+    func compute(over bytes: Int, _ work: () -> Void) { work() }
     var now: Duration { .microseconds(world.now) }
     /// Each gateway's clock is off by days.
     var wallClock: UInt64 {
