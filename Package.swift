@@ -51,7 +51,7 @@ let package = Package(
     products: [.library(name: "Needles", targets: ["Needles"])],
     targets: [
         // The layers run from top to bottom, and a module depends only on modules listed after it.
-        // docs/design/architecture.md describes each module.
+        // docs/internals/architecture.md describes each module.
 
         // MARK: Command line
         .executableTarget(

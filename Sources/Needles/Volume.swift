@@ -69,7 +69,7 @@ struct VolumeEnvironment: Sendable {
 /// The newest index entries are kept in memory until a checkpoint writes them to disk.
 ///
 /// Reads run on any thread. Writes are queued, and one commit thread at a time appends a batch,
-/// syncs it, publishes it and acknowledges it (`docs/design/storage.md`, write path).
+/// syncs it, publishes it and acknowledges it (`docs/internals/storage.md`, write path).
 public final class Volume: Sendable {
     /// Bodies above this many bytes are read as ``StoredNeedle/Body/file(_:)``.
     public static let largeBodyBytes = 64 << 10

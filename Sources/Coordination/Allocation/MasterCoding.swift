@@ -34,7 +34,7 @@ package enum MasterCodingError: Error, Sendable, Hashable, CustomStringConvertib
 
 /// Maps decoding failures to ``MasterCodingError``.
 ///
-/// The format is in `docs/reference/format.md`.
+/// The format is in `docs/internals/format.md`.
 struct MasterFaults: ByteFaults {
     func truncated(at position: Int, wanted: Int, length: Int) -> MasterCodingError {
         .truncated(at: position, wanted: wanted, length: length)

@@ -6,7 +6,7 @@ import Locks
 /// Runs the replication protocol on one volume server: client changes (writes and deletes), the
 /// leader's directives, and reads between replicas.
 ///
-/// The protocol is described in `docs/design/replication.md`.
+/// The protocol is described in `docs/internals/replication.md`.
 package final class ReplicaHost: Sendable {
     /// Whether the cluster's masters keep a catalog of replicas, and its id (`authority`).
     package enum Masters: Sendable, Hashable {

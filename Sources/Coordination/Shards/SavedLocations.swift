@@ -3,7 +3,7 @@ import ReplicaControl
 
 /// A directory's `shards.locations` file, by which a restarted server finds shards without a leader.
 ///
-/// The format is in `docs/reference/format.md`. An outdated or damaged line cannot cause a wrong
+/// The format is in `docs/internals/format.md`. An outdated or damaged line cannot cause a wrong
 /// read, because each page of a shard proves where it belongs.
 struct SavedLocations: Equatable {
     static let fileName = "shards.locations"

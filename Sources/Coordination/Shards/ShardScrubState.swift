@@ -2,7 +2,7 @@ import Erasure
 
 /// A directory's `shards.progress` file, which keeps scrub times and known damage across restarts.
 ///
-/// The format is in `docs/reference/format.md`. A shard without a valid line is scrubbed soon.
+/// The format is in `docs/internals/format.md`. A shard without a valid line is scrubbed soon.
 package struct ShardScrubState: Equatable {
     static let fileName = "shards.progress"
     static let sizeLimit = 256 << 20

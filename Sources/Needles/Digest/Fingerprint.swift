@@ -5,7 +5,7 @@ import Locks
 /// Folds words into 64 bits with the SplitMix64 step.
 ///
 /// The resulting hashes are stored and compared between releases, so the algorithm must never
-/// change (`docs/reference/format.md`, fingerprints).
+/// change (`docs/internals/format.md`, fingerprints).
 struct Mixer {
     private(set) var value: UInt64 = 0
 

@@ -21,7 +21,7 @@ struct FieldLayout {
     /// Reads the fields in `bytes`, which begin with the flags and end with the last field.
     ///
     /// A field for which no bytes remain is treated as absent. Returns `nil` if a field is
-    /// truncated, which is corruption (`docs/reference/format.md`, records).
+    /// truncated, which is corruption (`docs/internals/format.md`, records).
     init?(_ bytes: RawSpan) {
         guard let raw = number(of: 1, in: bytes) else { return }
         flags = Record.Flags(rawValue: UInt8(raw))

@@ -3,7 +3,7 @@ package import Model
 /// A delete without effect that says how far the records of a names volume tell its history.
 ///
 /// The marks are in the data file, so that they go wherever the records go: into a copy, a backup
-/// or a rebuilt index. The raw value is the record's cookie; see `docs/reference/format.md`.
+/// or a rebuilt index. The raw value is the record's cookie; see `docs/internals/format.md`.
 package enum HistoryMark: UInt32, Sendable {
     /// The following records were appended as their changes happened.
     case witnessed = 1

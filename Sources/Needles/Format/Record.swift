@@ -2,7 +2,7 @@ import Bytes
 import Model
 import Platform
 
-/// The fixed part that starts every record (`docs/reference/format.md`, records).
+/// The fixed part that starts every record (`docs/internals/format.md`, records).
 struct RecordHeader: Equatable {
     static let length = 16
 

@@ -1,6 +1,6 @@
 import Model
 
-/// The first bytes of a data file (`docs/reference/format.md`, superblock): version, replica
+/// The first bytes of a data file (`docs/internals/format.md`, superblock): version, replica
 /// placement, time to live, compaction revision, and the length of an extra section that is
 /// skipped.
 struct SuperBlock: Equatable {

@@ -37,7 +37,7 @@ struct IndexEntry: Equatable {
     ///
     /// The first word holds the offset divided by 8 (5 bytes), flags (1 byte) and zeros (2 bytes).
     /// The second holds the size (4 bytes) and a CRC-32C of the key and the preceding twelve bytes.
-    /// All fields are big-endian (`docs/reference/format.md`, index).
+    /// All fields are big-endian (`docs/internals/format.md`, index).
     func words(for key: NeedleKey) -> (UInt64, UInt64) {
         let first = (offset >> 3) << 24 | (isDeleted ? 1 << 16 : 0)
         let crc = IndexEntry.checksum(key, first, size)

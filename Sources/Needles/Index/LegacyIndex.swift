@@ -5,7 +5,7 @@ import Platform
 /// Reads SeaweedFS's `.idx` file, an append-only list of index entries.
 ///
 /// Each entry (`Row`) holds a key, an offset and a size. Its width is 16 bytes with 4-byte offsets,
-/// and 17 bytes with 5-byte offsets. See "index rows" in `docs/reference/format.md`.
+/// and 17 bytes with 5-byte offsets. See "index rows" in `docs/internals/format.md`.
 struct LegacyIndex {
     typealias Row = IndexRow
 

@@ -3,7 +3,7 @@ import Model
 
 /// A row of the index's `meta` table whose name is one letter and a needle key.
 ///
-/// The value is two words and a check of four bytes (`docs/reference/format.md`, index). No method
+/// The value is two words and a check of four bytes (`docs/internals/format.md`, index). No method
 /// allocates, because passes over an index handle one such row for each file.
 struct MetaRow {
     private static let nameLength = 9

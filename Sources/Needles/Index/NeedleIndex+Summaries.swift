@@ -6,7 +6,7 @@ import Locks
 /// Stores each file's summary (fingerprint and append time), the volume's digest and the list of
 /// damaged files.
 ///
-/// All three are kept in the existing `meta` table (`docs/reference/format.md`, index), because a
+/// All three are kept in the existing `meta` table (`docs/internals/format.md`, index), because a
 /// new table cannot be added on a full or read-only disk.
 ///
 /// An earlier release may change the index without updating these values. To detect stale values,

@@ -36,7 +36,7 @@ extension Volume {
     /// Durably writes all committed changes to the index.
     ///
     /// Blocks. Syncs the data file, commits the entries and the watermark in one transaction, and
-    /// only then drops the entries from memory (`docs/design/storage.md`, write path).
+    /// only then drops the entries from memory (`docs/internals/storage.md`, write path).
     public func checkpoint() throws(NeedleError) {
         let result = maintenance.withLock { _ in
             Result { () throws(NeedleError) in try checkpointLocked() }

@@ -4,7 +4,7 @@ import Model
 import Platform
 import Locks
 
-/// Moves a replica to another data directory while it serves (`docs/design/storage.md`).
+/// Moves a replica to another data directory while it serves (`docs/internals/storage.md`).
 ///
 /// Call ``copy(isCancelled:)`` and ``commit()``, and then ``finish()`` whatever their outcome. They
 /// all block. The volume counts as being compacted meanwhile, so that it keeps its data file.

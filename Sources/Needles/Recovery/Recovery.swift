@@ -3,7 +3,7 @@ import Log
 import Model
 import Platform
 
-/// Opens a volume's files and recovers its state (`docs/design/storage.md`, recovery).
+/// Opens a volume's files and recovers its state (`docs/internals/storage.md`, recovery).
 ///
 /// Opening preserves the files that SeaweedFS wrote. Truncating a torn tail and removing stale
 /// index files are deferred until the first change.
@@ -97,7 +97,7 @@ struct Recovery {
 
     /// Completes or rolls back an interrupted compaction by weed or SeaweedFS.
     ///
-    /// See `docs/reference/format.md`, compaction.
+    /// See `docs/internals/format.md`, compaction.
     private mutating func finishCompaction() throws(NeedleError) {
         let hasCopy = disk.exists(paths.compaction)
         let hasIndex = disk.exists(paths.legacyCompactedIndex)

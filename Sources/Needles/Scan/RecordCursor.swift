@@ -7,7 +7,7 @@ import Locks
 ///
 /// This type alone decides what the bytes of a data file mean, so that every reader agrees with an
 /// index rebuild. Callers supply what they know from elsewhere, and decide what to do with each
-/// step. See `docs/design/storage.md`, reading a data file.
+/// step. See `docs/internals/storage.md`, reading a data file.
 ///
 /// A reader can resume at a saved ``position`` until the volume is compacted.
 struct RecordCursor: Sendable {

@@ -20,7 +20,7 @@ struct ScrubState: Equatable {
 
 /// Formats and parses a directory's `scrub.progress` file, which has one line per volume.
 ///
-/// The format is in `docs/reference/format.md`.
+/// The format is in `docs/internals/format.md`.
 extension ScrubState {
     func line(of id: VolumeID) -> String {
         var fields: [UInt64] = [UInt64(id), firstSeen ?? 0, completed ?? 0]

@@ -113,7 +113,7 @@ struct CommitBatch: ~Copyable {
     var position: UInt64 { bufferStart + UInt64(buffer.readableBytes + bodyBytes) }
 
     /// Returns the next append time: `clock`, raised if necessary so that append times strictly
-    /// increase (`docs/reference/format.md`, append time).
+    /// increase (`docs/internals/format.md`, append time).
     func nextTime(_ clock: UInt64) -> UInt64 { max(clock, counts.lastAppend + 1) }
 
     /// Adds an operation to the batch, or fails it immediately if it is refused.

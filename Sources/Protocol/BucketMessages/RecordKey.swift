@@ -1,7 +1,7 @@
 import Digests
 package import Model
 
-/// Says under which keys a names volume has its records; see `docs/reference/format.md`.
+/// Says under which keys a names volume has its records; see `docs/internals/format.md`.
 ///
 /// An upload comes just before its parts, and all parts come before all objects. A scan in key order
 /// therefore misses no file that a completion passes from a part to an object meanwhile.

@@ -7,7 +7,7 @@ package import Needles
 import ReplicaControl
 package import Replication
 
-/// Serves the requests of gateways on one volume server; see `docs/design/buckets.md`.
+/// Serves the requests of gateways on one volume server; see `docs/internals/buckets.md`.
 package final class BucketHost: Sendable {
     /// Replicates a change, without forwarding it and never in compatibility mode.
     package typealias Submit =

@@ -8,7 +8,7 @@ package typealias ObjectCondition = (NameRecord?) throws -> Void
 /// The operations on one object key, which this module calls a *name*.
 ///
 /// The object's record says which chunks hold its bytes. Chunks never change, so every change of an
-/// object takes effect in one step, when its record is swapped; see `docs/design/buckets.md`.
+/// object takes effect in one step, when its record is swapped; see `docs/internals/buckets.md`.
 package struct BucketObject: Sendable {
     /// The refusal of a change that ``keepsExisting`` forbids.
     package struct Occupied: Error {}

@@ -1,7 +1,7 @@
 package import Model
 import Platform
 
-/// The start of a shard's file; `docs/reference/format.md` has the layout.
+/// The start of a shard's file; `docs/internals/format.md` has the layout.
 package struct ShardHeader: Sendable, Equatable {
     package static let length = 256
     /// The magic number, whose last byte is the format version.

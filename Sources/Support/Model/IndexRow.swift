@@ -1,6 +1,6 @@
 /// One entry of the legacy index, SeaweedFS's `.idx` file.
 ///
-/// The file is a log of entries of 16 or 17 bytes; see "index rows" in `docs/reference/format.md`.
+/// The file is a log of entries of 16 or 17 bytes; see "index rows" in `docs/internals/format.md`.
 package struct IndexRow: Sendable, Equatable {
     package var key: NeedleKey
     /// Where the record begins in the data file; 0 for a delete without a record.

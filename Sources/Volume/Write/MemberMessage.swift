@@ -11,7 +11,7 @@ import Sockets
 ///
 /// The metadata ("fields") of a put precedes its data in the body, because headers cannot carry all
 /// values exactly. A put is a POST without a content type, so that servers without epoch support
-/// refuse it. See `docs/design/replication.md`.
+/// refuse it. See `docs/internals/replication.md`.
 enum MemberMessage {
     /// The header with the change's epoch; a response echoes it to show that the receiver supports
     /// epochs.

@@ -3,7 +3,7 @@ import Model
 /// Every reason for which the simulator lets a key differ from what its clients were told.
 ///
 /// A check applies an excuse to one key, after it has found both the wrong content and the cause.
-/// `docs/design/lost-changes.md` describes all of them, in this order.
+/// `docs/internals/lost-changes.md` describes all of them, in this order.
 enum Excuse: String, CaseIterable {
     case mergeByClocks = "Merge by clocks"
     case damageBesideFailedWrite = "Damage beside a failed write"

@@ -10,7 +10,7 @@ import Testing
     }
 
     @Test func theDesignListsEveryExcuseWithItsBound() throws {
-        let rows = try lines(of: "docs/design/lost-changes.md")
+        let rows = try lines(of: "docs/internals/lost-changes.md")
             .filter { $0.hasPrefix("| ") && !$0.hasPrefix("| Case |") }
             .map { $0.dropFirst(2).dropLast(2).split(separator: " | ") }
         #expect(rows.map { String($0[0]) } == Excuse.allCases.map(\.rawValue))

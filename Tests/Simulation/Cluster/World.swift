@@ -8,7 +8,7 @@ import ReplicaControl
 @testable import Master
 @testable import Needles
 
-/// A broken invariant, by its number in `docs/design/replication.md`.
+/// A broken invariant, by its number in `docs/internals/replication.md`.
 struct Violation: Error, CustomStringConvertible {
     var invariant: Int
     var text: String

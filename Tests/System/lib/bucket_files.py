@@ -1,4 +1,4 @@
-"""Writes the data files of a bucket as docs/reference/format.md describes them, many times faster than puts would."""
+"""Writes the data files of a bucket as docs/internals/format.md describes them, many times faster than puts would."""
 
 import ctypes
 import functools

@@ -6,7 +6,7 @@ import ReplicaControl
 
 /// A numbered backup, created by one run of `weed backup`.
 ///
-/// The types in this file are stored as JSON files; see `docs/reference/format.md`.
+/// The types in this file are stored as JSON files; see `docs/internals/format.md`.
 package struct Generation: Codable, Sendable {
     package var number: Int
     /// When the run started and finished, in Unix seconds.

@@ -1,7 +1,7 @@
 import Model
 import ReplicaControl
 
-/// Encodes catalog rows in the layout described in `docs/reference/format.md`.
+/// Encodes catalog rows in the layout described in `docs/internals/format.md`.
 struct RowWriter {
     private(set) var bytes: [UInt8] = []
 

@@ -7,7 +7,7 @@ package import ReplicaControl
 ///
 /// A volume that is *closed* gets no more assigns, but ids that were assigned, and overwrites,
 /// still work. Its *window* is the time after its first file for which it stays open.
-/// `docs/design/space.md` gives the reasons.
+/// `docs/internals/space.md` gives the reasons.
 package struct Intake {
     /// Why a volume is closed, from the least to the most compelling reason.
     package enum Closure: Sendable, Hashable, Comparable {

@@ -23,7 +23,7 @@ package enum RewriteHold: Sendable {
 ///
 /// The files can then be undeleted, and their tombstones reach those who still need them.
 /// The times of the deletes come from the members, so an election loses nothing.
-/// `docs/design/space.md` gives the reasons.
+/// `docs/internals/space.md` gives the reasons.
 struct UndoWindow {
     /// The share of a volume from which recent deletes are a *mass delete*.
     ///

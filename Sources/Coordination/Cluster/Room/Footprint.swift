@@ -4,7 +4,7 @@ import ReplicaControl
 
 /// Estimates the disk space of a volume, including the indexes, which heartbeats do not report.
 ///
-/// The sizes follow from `docs/reference/format.md`, for index pages that are full.
+/// The sizes follow from `docs/internals/format.md`, for index pages that are full.
 struct Footprint {
     /// The bytes per file in an index, without and with fingerprints.
     fileprivate static let entryBytes: UInt64 = 35

@@ -5,7 +5,7 @@ import ReplicaControl
 
 /// Adapts the resolution of a volume to the bucket whose names or chunks it has.
 ///
-/// "The site" is the standby or fenced site; see `docs/design/mirror.md`.
+/// "The site" is the standby or fenced site; see `docs/internals/mirror.md`.
 struct BucketResolver {
     let name: BucketName
     private(set) var holdsNames: Bool

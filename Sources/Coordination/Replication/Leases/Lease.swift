@@ -4,7 +4,7 @@ import ReplicaControl
 /// The time until which no change can be acknowledged without a replica.
 ///
 /// A replica that is cut off does not hear of its exclusion. So it answers for names only if other
-/// members or the leader have just confirmed it; see `docs/design/buckets.md`.
+/// members or the leader have just confirmed it; see `docs/internals/buckets.md`.
 final class Lease: Sendable {
     /// Asks for a confirmation, and calls its argument once with the result.
     typealias Renewal = @Sendable (@escaping @Sendable (Bool) -> Void) -> Void

@@ -1,6 +1,6 @@
 /// The headers with which a caller checks, over HTTP or gRPC, that it has reached the right server.
 ///
-/// Servers that do not know these headers ignore them; see `docs/design/connections.md`.
+/// Servers that do not know these headers ignore them; see `docs/internals/connections.md`.
 package enum IdentityHeader {
     /// The request header: the dialed `host:port`, then a space and the expected identity, if any.
     package static let expected: StaticString = "x-weed-peer"

@@ -1,6 +1,6 @@
 package import Model
 
-/// A replica's request that the leader confirm its membership; see `docs/design/buckets.md`.
+/// A replica's request that the leader confirm its membership; see `docs/internals/buckets.md`.
 package struct LeaseRequest: Sendable, Hashable {
     /// How long a confirmation is valid, counted from the request.
     package static let leaseTime = Duration.seconds(1)

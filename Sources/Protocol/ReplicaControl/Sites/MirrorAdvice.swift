@@ -8,7 +8,7 @@ package struct MirrorConcern: Sendable {
     package var stopsUploads = false
 }
 
-/// Writes the remedies for one site of a mirror; `docs/operations/mirror.md` lists them.
+/// Writes the remedies for one site of a mirror; `docs/reference/remedies.md` lists them.
 ///
 /// The first command of each remedy deletes and revives nothing.
 package struct MirrorAdvice: Sendable {

@@ -1,6 +1,6 @@
 package import Model
 
-/// A cluster's role in a mirror; see `docs/design/mirror.md`.
+/// A cluster's role in a mirror; see `docs/internals/mirror.md`.
 ///
 /// A mirror is a pair of clusters, which are called sites. Each promotion begins a new generation.
 /// File keys are divided into bands of equal size. Generations and bands alternate between the two

@@ -3,7 +3,7 @@ import Model
 
 /// Decides at which times a bucket's names are known, and which members know them.
 ///
-/// Times are Unix nanoseconds, by the clocks of the servers; see `docs/design/buckets.md`.
+/// Times are Unix nanoseconds, by the clocks of the servers; see `docs/internals/buckets.md`.
 package struct BucketHistory: Sendable {
     /// How much of a history is in memory at a time.
     package struct Limits: Sendable {

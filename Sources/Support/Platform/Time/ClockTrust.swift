@@ -1,4 +1,4 @@
-/// Decides how far the wall clock can be trusted; `docs/design/time.md` explains the rules.
+/// Decides how far the wall clock can be trusted; `docs/internals/time.md` explains the rules.
 ///
 /// It reads no clock itself. All values are seconds, and an *offset* is a wall time minus the
 /// monotonic time, which stays constant unless the wall clock is set.
@@ -167,7 +167,7 @@ extension ClockTrust {
         fileprivate var referenceOffset: Int64
         fileprivate var corrections: [TrustedTime.Correction]
 
-        /// The stored form, as `docs/reference/format.md` describes it.
+        /// The stored form, as `docs/internals/format.md` describes it.
         package var numbers: [Int64] {
             [reading.wall, reading.monotonic, anchor, lowest, proven, referenceOffset]
                 + corrections.flatMap { [Int64(clamping: $0.end), Int64(clamping: $0.seconds)] }

@@ -10,7 +10,7 @@ import ReplicaControl
 @testable import DiskSupport
 @testable import Needles
 
-/// Checks the invariants of `docs/design/buckets.md`, whose numbers it reports plus 100.
+/// Checks the invariants of `docs/internals/buckets.md`, whose numbers it reports plus 100.
 final class BucketChecker {
 
     struct Name: Hashable {

@@ -45,7 +45,7 @@ final class FileVersion: @unchecked Sendable {
     }
 }
 
-/// What clients were told, and the invariants of `docs/design/mirror.md` that follow from it.
+/// What clients were told, and the invariants of `docs/internals/mirror.md` that follow from it.
 final class MirrorLedger: ResolutionOutput, @unchecked Sendable {
     // Only the world's thread uses it.
 

@@ -7,7 +7,7 @@ import ReplicaControl
 
 @testable import Needles
 
-/// Checks invariants 9 to 13 of `docs/design/mirror.md` on the disks of both sites.
+/// Checks invariants 9 to 13 of `docs/internals/mirror.md` on the disks of both sites.
 final class MirroredBucketChecker {
     typealias Name = BucketChecker.Name
 
