@@ -14,7 +14,7 @@ enum CommandSet {
                 VolumeCommand.command.summarized(
                     as: "List, verify, move, repair or delete volumes."),
                 ClusterCommandSet.collection, RaftCommand.command, MirrorCommand.command,
-                TierCommand.command, BucketSession.group, KeyCommands.group,
+                TierCommand.command, BucketCommands.group, KeyCommands.group,
             ]),
         Command.topic(
             "Backup",

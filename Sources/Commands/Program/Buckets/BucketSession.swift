@@ -13,38 +13,6 @@ import Sockets
 
 /// Runs the work of a `weed bucket` command, which reaches the cluster as a gateway does.
 struct BucketSession: BucketAccess {
-    static let group = Command(
-        "bucket", "Create, inspect, configure and repair S3 buckets.",
-        commands: [
-            BucketListCommand.command, BucketInfoCommand.command, BucketSetCommand.create,
-            BucketSetCommand.set, BucketDeleteCommand.command,
-            BucketRepairCommand.check, BucketRepairCommand.undelete, SweepCommand.command,
-            BucketRewindCommand.command, BucketHistoryCommand.command,
-        ],
-        absent: [
-            "quota": "use `weed bucket set <bucket> -quota=<size>`",
-            "set-quotas": "use `weed bucket set <bucket> -quota=<size>`",
-            "replication": "use `weed bucket set <bucket> -replication=001`",
-            "public": publicAdvice, "anonymous": publicAdvice, "policy": publicAdvice,
-            "allow": "use `weed key create <name> -bucket=<bucket>`",
-            "backup": "use `weed backup -dir=<directory> -bucket=<bucket>`",
-            "restore": "use `weed restore -dir=<backup> -bucket=<bucket>`",
-            "export": "use `weed export -bucket=<bucket> -o=<directory>/`",
-        ]
-    ).accepting([
-        "ls": BucketListCommand.command, "du": BucketListCommand.command,
-        "stat": BucketInfoCommand.command, "stats": BucketInfoCommand.command,
-        "status": BucketInfoCommand.command, "show": BucketInfoCommand.command,
-        "get": BucketInfoCommand.command, "describe": BucketInfoCommand.command,
-        "add": BucketSetCommand.create, "make": BucketSetCommand.create,
-        "mb": BucketSetCommand.create, "new": BucketSetCommand.create,
-        "update": BucketSetCommand.set, "edit": BucketSetCommand.set,
-        "configure": BucketSetCommand.set, "rb": BucketDeleteCommand.command,
-        "rm": BucketDeleteCommand.command, "remove": BucketDeleteCommand.command,
-    ])
-
-    private static let publicAdvice = "use `weed bucket set <bucket> -public`"
-
     /// Returns the bucket of an argument, or throws with the name that was probably meant.
     static func bucket(_ text: String) throws(UsageError) -> BucketName {
         if let name = BucketName(text) { return name }

@@ -79,12 +79,8 @@ struct JSONSource {
     private func split(_ range: Range<Int>, at separator: String) -> [Range<Int>] {
         var ends: [Int] = []
         var depth = 0
-        var isQuoted = false
-        var isEscaped = false
-        for position in range {
-            if has("\"", at: position), !isEscaped { isQuoted.toggle() }
-            isEscaped = !isEscaped && has("\\", at: position)
-            if isQuoted { continue }
+        var quoting = JSONQuoting()
+        for position in range where quoting.isOutside(after: unit(position)) {
             if has("[{", at: position) { depth += 1 }
             if has("]}", at: position) { depth -= 1 }
             if depth == 0, has(separator, at: position) { ends.append(position) }

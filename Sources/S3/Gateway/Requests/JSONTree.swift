@@ -36,13 +36,8 @@ enum JSONTree: Decodable, Equatable {
 
     /// Counts the colons outside of strings, of which the text has one for each field.
     private static func colons(in bytes: [UInt8]) -> Int {
-        var isQuoted = false
-        var isEscaped = false
-        return bytes.count { byte in
-            if byte == UInt8(ascii: "\""), !isEscaped { isQuoted.toggle() }
-            isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
-            return byte == UInt8(ascii: ":") && !isQuoted
-        }
+        var quoting = JSONQuoting()
+        return bytes.count { quoting.isOutside(after: UInt32($0)) && $0 == UInt8(ascii: ":") }
     }
 
     private var fieldCount: Int {

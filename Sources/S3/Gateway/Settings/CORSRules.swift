@@ -67,18 +67,6 @@ struct CORSRules: Sendable {
         }
     }
 
-    /// Returns whether a text matches one of the patterns, in which one `*` stands for any text.
-    static func fits(_ text: some StringProtocol, anyOf patterns: [String]) -> Bool {
-        patterns.contains { pattern in
-            guard let star = pattern.utf8.firstIndex(of: UInt8(ascii: "*")) else {
-                return pattern == text
-            }
-            return text.utf8.count >= pattern.utf8.count - 1
-                && text.utf8.starts(with: pattern.utf8[..<star])
-                && text.utf8.reversed().starts(with: pattern.utf8[star...].dropFirst().reversed())
-        }
-    }
-
     /// Returns the headers of the first rule that allows a request, or its preflight.
     func headers(for call: S3Call) -> [ObjectHeader]? {
         // As at S3, the method that a request asks about counts before its own, also outside a preflight.
@@ -88,8 +76,8 @@ struct CORSRules: Sendable {
         // No request may have more headers than the limit, which also bounds the matching.
         guard let origin = call.sentHeaders["origin"], asked.count <= Fields.limit,
             let rule = rules.first(where: { rule in
-                rule.methods.contains(method) && Self.fits(origin, anyOf: rule.origins)
-                    && asked.allSatisfy { Self.fits($0, anyOf: rule.headers) }
+                rule.methods.contains(method) && Wildcard.fits(origin, anyOf: rule.origins)
+                    && asked.allSatisfy { Wildcard.fits($0, anyOf: rule.headers) }
             })
         else { return nil }
         // Browsers refuse credentials together with the origin `*`.

@@ -18,7 +18,7 @@ package struct OriginList: Sendable {
         self.patterns = patterns
     }
 
-    func contains(_ origin: String) -> Bool { CORSRules.fits(origin, anyOf: patterns) }
+    func contains(_ origin: String) -> Bool { Wildcard.fits(origin, anyOf: patterns) }
 
     private static func canMatch(_ pattern: String) -> Bool {
         // Pages in files and sandboxes have the origin `null`.

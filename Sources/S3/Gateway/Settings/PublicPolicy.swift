@@ -60,7 +60,7 @@ enum PublicPolicy {
                 ["s3:get", "s3:list", "s3:head"].contains(where: action.hasPrefix)
             })
         else { throw publicWriting }
-        func allows(_ action: String) -> Bool { CORSRules.fits(action, anyOf: Array(actions)) }
+        func allows(_ action: String) -> Bool { Wildcard.fits(action, anyOf: Array(actions)) }
         let condition = statement["Condition"].flatMap { $0 == .object([:]) ? nil : $0 }
         let prefixes = try condition.map(patterns)
         guard prefixes == nil || !allows("s3:getobject") else { throw unsupported }
