@@ -255,6 +255,7 @@ def exported(lab, random):
             check(archive.getnames() == ["a/b/c.txt"], f"{source}: the archive has {archive.getnames()}")
         check(json.loads(lab.offline("export", source, "-bucket=pics", "-object=large", "-o=json"))["size"] == 9 * MIB + 1, "the listing is wrong")
         lab.offline("export", source, "-bucket=absent", "-o=none/", code=1, says="bucket absent")
+        lab.offline("export", source, "-bucket=pics", "-object=larg", "-o=json", code=1, says="has no object")
     lab.stop(server := lab.servers[0])
     for path in server.directory.glob("s3_pics*.dat"):
         path.write_bytes(path.read_bytes().replace(b"inside", b"Inside"))

@@ -12,12 +12,17 @@ package struct BucketExporter {
     private static let memoryLimit: UInt64 = 8 << 20
 
     private let source: any ObjectSupply
+    private let objects: ObjectSelection
     private let filter: Exporter.Filter
     private let console: any Console
     private var taken = 0
     private var failures = 0
 
-    package init(_ source: any ObjectSupply, filter: Exporter.Filter, console: any Console) {
+    package init(
+        _ objects: ObjectSelection, from source: any ObjectSupply, filter: Exporter.Filter,
+        console: any Console
+    ) {
+        self.objects = objects
         self.source = source
         self.filter = filter
         self.console = console
@@ -55,7 +60,9 @@ package struct BucketExporter {
 
     private mutating func forEachObject(_ body: (NameRecord) throws -> Bool) throws -> String? {
         let source = source
-        return try source.forEachObject { record in
+        var isFound = false
+        let gap = try source.forEachObject { record in
+            isFound = true
             guard record.modified / 1000 >= filter.newer else { return true }
             taken += 1
             do {
@@ -66,6 +73,9 @@ package struct BucketExporter {
             }
             return taken != filter.limit
         }
+        guard gap == nil, objects.isExact, !isFound else { return gap }
+        return "bucket \(objects.bucket) has no object \(ObjectSelection.quoted(objects.prefix)): "
+            + "-prefix selects by the beginning of a key"
     }
 
     private func conclude(_ gap: String?) throws {

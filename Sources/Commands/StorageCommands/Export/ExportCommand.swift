@@ -243,7 +243,8 @@ struct ExportCommand: Previewable {
     }
 
     private func export(_ objects: ObjectSelection, _ filter: Exporter.Filter) throws {
-        var exporter = BucketExporter(try open(objects), filter: filter, console: .terminal)
+        var exporter = BucketExporter(
+            objects, from: try open(objects), filter: filter, console: .terminal)
         switch target {
         case .listing(let format): try ObjectListing.print(&exporter, as: format)
         case .tar: try exporter.save(to: TarTarget(output))
