@@ -24,11 +24,18 @@ func library(_ path: String, _ dependencies: [Target.Dependency], _ settings: Sw
 /// A library whose objects are confined to one thread.
 ///
 /// Exclusivity checks would take a third of its time, so only debug builds and tests make them.
-func confined(_ path: String, _ dependencies: [Target.Dependency]) -> Target {
+func confined(_ path: String, _ dependencies: [Target.Dependency], _ settings: SwiftSetting...)
+    -> Target
+{
     let unchecked = SwiftSetting.unsafeFlags(
         ["-enforce-exclusivity=unchecked"], .when(configuration: .release))
-    return library(path, dependencies, unchecked)
+    let target = library(path, dependencies, unchecked)
+    target.swiftSettings? += settings
+    return target
 }
+
+/// Lets async functions stay on their caller's executor, which they would otherwise look up at each call.
+let staysOnCaller = SwiftSetting.enableUpcomingFeature("NonisolatedNonsendingByDefault")
 
 /// A library whose code runs once per command or log entry, and never once per request.
 ///
@@ -143,7 +150,7 @@ let package = Package(
                 "Access", "BucketMessages", "Buckets", "Bytes", "CISAL", "ClusterClient", "Digests",
                 "Flags", "HTTPClient", "HTTPServer", "Images", "Locks", "Log", "Metrics", "Model",
                 "Platform", "S3Client", "Sockets",
-            ]),
+            ], staysOnCaller),
         library(
             "Commands/Backup",
             [
@@ -176,13 +183,14 @@ let package = Package(
             ["Locks", "Log", "Model", "PeerCalls", "RPC", "ReplicaControl", "WireMessages"]),
 
         // MARK: Coordination
-        library("S3/Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"]),
+        library(
+            "S3/Buckets", ["BucketMessages", "Bytes", "Digests", "Locks", "Model"], staysOnCaller),
         library(
             "S3/BucketStorage",
             [
                 "BucketMessages", "Bytes", "Digests", "LMDB", "Locks", "Model", "Needles",
                 "Platform", "ReplicaControl", "Replication",
-            ]),
+            ], staysOnCaller),
         library(
             "Coordination/Mirror",
             [

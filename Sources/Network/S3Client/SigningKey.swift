@@ -40,9 +40,15 @@ package struct SigningKey: Sendable, CustomReflectable {
     package func sign(_ lines: String, at time: String, variant: String = "") -> String {
         var text: [UInt8] = []
         text.reserveCapacity(320)
-        for part in [Self.algorithm, variant, "\n", time, "\n", scope, "\n", lines] {
-            text += part.utf8
+        func add(line: String) {
+            text += line.utf8
+            text.append(UInt8(ascii: "\n"))
         }
+        text += Self.algorithm.utf8
+        add(line: variant)
+        add(line: time)
+        add(line: scope)
+        text += lines.utf8
         return sign(bytes: text)
     }
 

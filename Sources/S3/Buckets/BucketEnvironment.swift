@@ -14,7 +14,7 @@ package protocol BucketEnvironment: Sendable {
         async throws(BucketError) -> HostReply
     func sleep(_ duration: Duration) async throws(BucketError)
     /// Starts work for which the caller does not wait.
-    func spawn(_ work: @escaping @Sendable () async -> Void)
+    func spawn(_ work: @escaping @Sendable @concurrent () async -> Void)
     /// Runs a calculation over so many bytes, on another thread if it would hold up other requests.
     func compute(over bytes: Int, _ work: () -> Void) async
     /// Monotonic time, which goes on while the machine is suspended.

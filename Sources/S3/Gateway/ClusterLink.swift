@@ -171,7 +171,7 @@ extension ClusterLink.OnLoop: BucketEnvironment {
         }
     }
 
-    package func spawn(_ work: @escaping @Sendable () async -> Void) {
+    package func spawn(_ work: @escaping @Sendable @concurrent () async -> Void) {
         loop.spawn(work)
     }
 

@@ -33,12 +33,12 @@ extension [UInt8] {
     /// The bytes as lowercase hexadecimal digits.
     package var hex: String {
         func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? 0x30 : 0x57) }
-        var text = [UInt8]()
-        text.reserveCapacity(2 * count)
-        for byte in self {
-            text.append(digit(byte >> 4))
-            text.append(digit(byte & 15))
+        return unsafe String(unsafeUninitializedCapacity: 2 * count) { text in
+            for index in indices {
+                unsafe text[2 * index] = digit(self[index] >> 4)
+                unsafe text[2 * index + 1] = digit(self[index] & 15)
+            }
+            return 2 * count
         }
-        return String(decoding: text, as: UTF8.self)
     }
 }
