@@ -119,15 +119,12 @@ def fit_build(suite: str, steps: list[Step], root: Path = ROOT) -> list[Step]:
 def quick() -> list[Step]:
     return [
         Step("setup", "tools/setup --quick", prepares=True),
-        Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python && tools/dev/lint-javascript", ("setup",), Lane.SIDE),
-        Step("format", f"{TOOLCHAIN} if-tested tools/dev/tidy --format-only", ("setup",), Lane.SIDE),
         Step("runner", "Tests/System/project/runner.py", ("setup",), Lane.SIDE),
         Step("scripts", "Tests/System/project/scripts.py", ("setup",), Lane.SIDE),
         Step("openapi-routes", "Tests/System/clients/openapi_routes.py", ("setup",), Lane.SIDE),
         BUILD,
         BUILD_TESTS,
         WARNINGS,
-        Step("api", f"{TOOLCHAIN} if-tested tools/dev/api-check", BUILT),
         *process_checks(".build/debug/weed", BUILT, {"failover": "Tests/System/clusters/failover.py"}),
         *(target_step(target) for target in targets() if target not in LONG_TARGETS),
     ]
@@ -144,9 +141,14 @@ def full() -> list[Step]:
         Step("setup", "tools/setup --test", prepares=True),
         BUILD,
         SEAWEEDFS,
+        # The API check reads the built modules, so it shares the lane of the next build.
+        Step("api", f"{TOOLCHAIN} if-tested tools/dev/api-check", BUILT, Lane.BACKGROUND),
         # The checks of real processes mostly wait, so the tests compile beside them.
         dataclasses.replace(BUILD_TESTS, lane=Lane.BACKGROUND),
         WARNINGS,
+        # Lint is not in the quick suite, whose result must not depend on the version of a formatter.
+        Step("tidy", "tools/dev/tidy --no-format && tools/dev/lint-python && tools/dev/lint-javascript", ("setup",), Lane.BACKGROUND),
+        Step("format", f"{TOOLCHAIN} if-tested tools/dev/tidy --format-only", ("setup",), Lane.BACKGROUND),
         *(target_step(target) for target in sorted(LONG_TARGETS)),
         Step("seeds", "SIMULATION_SEED=$TEST_SEED SIMULATION_COUNT=20 MASTERS_COUNT=20 CLUSTER_COUNT=4 " + swift_tests(SEED_TESTS),
              TESTS_BUILT, Lane.BACKGROUND, targets=every_target),
