@@ -131,7 +131,7 @@ def nginx(lab, _):
     flags = [f"-config_dir={lab.base}", WHITE_LIST, f"-trustedProxies={LOOPBACK}"]
     lab.start(0, flags=flags)
     lab.join(*(lab.new_server(*flags) for _ in range(3)))
-    text = (ROOT / "docs/operations/security.md").read_text().split("```nginx")[1].split("```")[0]
+    text = (ROOT / "docs/operations/tokens.md").read_text().split("```nginx")[1].split("```")[0]
     for number, server in enumerate(lab.servers, 1):
         text = text.replace(f"10.0.0.{number}:8080", server.address)
     text = text.replace("listen 80", f"listen {LOOPBACK}:{(port := lab.free_port())}")

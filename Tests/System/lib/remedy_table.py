@@ -8,7 +8,7 @@ from pathlib import Path
 from cells import check
 
 ROOT = Path(__file__).resolve().parents[3]
-COMMANDS = set(re.findall(r"^(?:#+ |\| `)weed ([\w ]+)", (ROOT / "docs/reference/cli.md").read_text(), re.MULTILINE)) | {"help", "status"}
+COMMANDS = set(re.findall(r"^- `weed ([\w ]+)", (ROOT / "docs/reference/cli.md").read_text(), re.MULTILINE)) | {"help", "status"}
 # These modules print their own errors and help, and none of a server's health.
 CLIENT_SOURCES = ROOT / "Sources/Clients", ROOT / "Sources/Commands"
 # These are the remedies that another program carries out.
@@ -38,8 +38,8 @@ def rows(page: str, heading: str, column: int) -> list[set[str | None]]:
     return [{form(words) for words in commands} for cell in cells if (commands := re.findall(r"`((?!weed)[^`]+)`", cell))]
 
 
-def listed(heading: str = "") -> set[str | None]:
-    """Returns the forms in the tables of docs/reference/remedies.md whose heading begins so."""
+def listed(heading: str = "Commands") -> set[str | None]:
+    """Returns the forms in the tables of docs/reference/remedies.md whose heading begins so; by default those for status."""
     return set().union(*rows("reference/remedies.md", heading, 0))
 
 
@@ -79,5 +79,5 @@ def forms_in(source: str) -> Iterator[str]:
 def printable() -> dict[str, str]:
     """Maps the forms that servers can print to a file that has each."""
     paths = [path for path in (ROOT / "Sources").rglob("*.swift") if not any(map(path.is_relative_to, CLIENT_SOURCES))]
-    # The mirror's own page lists its commands.
+    # The mirror's commands have a table of their own.
     return {found: path.name for path in paths for found in forms_in(path.read_text()) if not found.startswith("mirror")}

@@ -32,13 +32,16 @@ BINARY = os.path.abspath(os.environ.get("WEED_BINARY", ROOT / ".build/debug/weed
 PAGES = [ROOT / "README.md", ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", ROOT / "tools/README.md"]
 PAGES += sorted((ROOT / "docs").rglob("*.md"))
 INDEX = ROOT / "docs/README.md"
-PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8333, 8334, 9333, 9334, 9335) for grpc in (0, 10000)]
+INTERNALS = ROOT / "docs/internals"
+PORTS = [port + grpc for port in (8080, 8081, 8082, 8083, 8084, 8085, 8333, 8334, 8335, 9333, 9334, 9335) for grpc in (0, 10000)]
 TIMEOUT = 120
+# The pages for users may have this many words in all, as `wc -w` counts them.
+WORD_LIMIT = 50_000
 ENVIRONMENT = {
     name: value
     for name, value in os.environ.items()
-    if not name.startswith("WEED_") and not name.lower().endswith("_proxy")
-}
+    if not name.startswith(("WEED_", "AWS_")) and not name.lower().endswith("_proxy")
+} | {"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull}
 
 
 def without_code_blocks(page):
@@ -92,8 +95,13 @@ class Links(unittest.TestCase):
 
     def test_the_index_lists_every_page(self):
         self.assertIn(INDEX, {target for _, target, _ in links(PAGES[0])})
-        listed = {INDEX, *(target for _, target, _ in links(INDEX))}
+        listed = {INDEX, *(target for index in (INDEX, INTERNALS / "README.md") for _, target, _ in links(index))}
         self.assertEqual([str(page.relative_to(ROOT)) for page in PAGES[1:] if page not in listed], [])
+
+    def test_the_pages_for_users_stay_short(self):
+        pages = [page for page in INDEX.parent.rglob("*.md") if not page.is_relative_to(INTERNALS)]
+        words = sum(len(page.read_text(encoding="utf-8").split()) for page in pages)
+        self.assertLessEqual(words, WORD_LIMIT, "move rare facts to docs/internals, or remove them")
 
     def test_citations_in_code_resolve(self):
         files = [ROOT / "Package.swift", *(ROOT / "docs").rglob("*.yaml")]
@@ -205,6 +213,8 @@ def request(url, body=None):
 class Quickstart(unittest.TestCase):
     def test_commands_succeed_and_print_what_is_shown(self):
         """Output is compared where the page shows any; `...` there stands for any text."""
+        if not shutil.which("aws"):
+            self.skipTest("needs aws")
         page = (ROOT / "docs/quickstart.md").read_text(encoding="utf-8")
         session = "".join(re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
         steps = re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", session, re.MULTILINE)
@@ -286,6 +296,25 @@ class ReadmeListings(unittest.TestCase):
         (listing,) = re.findall(r"```swift\n(.*?)```", PAGES[0].read_text(encoding="utf-8"), re.DOTALL)
         rest = iter((ROOT / "docs/reference/library.md").read_text(encoding="utf-8").splitlines())
         self.assertEqual([line for line in listing.splitlines() if line and line not in rest], [])
+
+    def test_one_server_and_three_machines_serve_a_bucket(self):
+        if not shutil.which("aws"):
+            self.skipTest("needs aws")
+        section = PAGES[0].read_text(encoding="utf-8").split("## Serve a bucket\n")[1].split("\n## ")[0]
+        key, disks, machine, *client = re.findall(r"^    (\S.*)", section.replace("\\\n", ""), re.MULTILINE)
+        # All servers run on this machine, so each gets a loopback address, and directories below the present one.
+        machines = [machine.replace("-ip=10.0.0.1", f"-ip=10.0.0.{number}").replace("/var/lib/weed", f"/data{number}").replace("0.0.0.0 ", f"10.0.0.{number} ")
+                    for number in (1, 2, 3)]
+        for servers, copies in ([disks.replace("0.0.0.0", "127.0.0.1")], 2), (machines, 3):
+            shell = Shell(self)
+            self.assertEqual(shell.start(f"{key} > key.env; echo text > README.md; mkdir disk1 disk2 disk3", "key.log").wait(TIMEOUT), 0, shell.logs())
+            for number, command in enumerate(servers):
+                shell.start(re.sub("(?<=[=,])/", "./", command).replace("10.0.0.", "127.0.0."), f"{number}.log")
+            eventually(lambda: len(json.loads(request("http://127.0.0.1:9333/cluster/report")).get("servers", [])) == 3, shell.logs)
+            eventually(lambda: request("http://127.0.0.1:8333/readyz") is not None, shell.logs)
+            status = f"until weed status -master=127.0.0.1:9333 | grep 'healthy: 1 bucket has {copies} copies'; do sleep 0.2; done"
+            self.assertEqual(shell.start(" && ".join([". ./key.env", *client, status]), "client.log").wait(TIMEOUT), 0, shell.logs())
+            shell.kill()
 
     def test_full_peer_list_and_restart_without_it(self):
         shell, commands = Shell(self), self.listing(0)

@@ -112,7 +112,7 @@ def server_down(lab, files):
 def too_few_servers(lab, files):
     lab.set_up(files, servers=2)
     lab.stop(lab.third)
-    with lab.section("Too few servers are left") as section:
+    with lab.section("Too few servers are left", "rare-problems.md") as section:
         section.wait(1, "under-replicated")
         end_healthy(section, files, 3)
     files.delete_some(0.5)
@@ -139,7 +139,7 @@ def restore_and_return(lab, files):
 
 def unlisted(lab, files):
     later = restore_and_return(lab, files)
-    with lab.section("A replica is unlisted") as section:
+    with lab.section("A replica is unlisted", "rare-problems.md") as section:
         section.wait(1, "merge")
         end_healthy(section, files, 1)
     later.read_all()
@@ -148,7 +148,7 @@ def unlisted(lab, files):
 def discarded(lab, files):
     restore_and_return(lab, files)
     lab.wait("the comparison", lambda: lab.run("status", code=1, says="merge"))
-    with lab.section("Discard an unlisted replica") as section:
+    with lab.section("Discard an unlisted replica", "rare-problems.md") as section:
         end_healthy(section, files, 1)
 
 
@@ -158,7 +158,7 @@ def old_disk(lab, files):
     for name in "pics_1.dat", "pics_1.vif":
         shutil.copy(lab.third.directory / name, lab.first.directory)
     lab.first.signal(signal.SIGHUP)
-    with lab.section("Use an old disk") as section:
+    with lab.section("Use an old disk", "rare-problems.md") as section:
         section.wait(1, "accept")
         end_healthy(section, files, 2)
 
@@ -294,7 +294,7 @@ def lost_part(lab, files):
     lab.back_up()
     with lab.stopped(lab.third):
         os.truncate(lab.third.directory / "pics_1.dat", 15_000)
-    with lab.section("Part of a volume is lost") as section:
+    with lab.section("Part of a volume is lost", "rare-problems.md") as section:
         section.wait(1, "mark")
         end_healthy(section, files, 2)
 
@@ -311,7 +311,7 @@ def different_replicas(lab, files):
         for server, data in (lab.third, older), (lab.second, (lab.second.directory / "pics_1.dat").read_bytes()):
             empty(server.directory)
             (server.directory / "pics_1.dat").write_bytes(data)
-    with lab.section("Replicas differ") as section:
+    with lab.section("Replicas differ", "rare-problems.md") as section:
         section.wait(1, "merge")
         section.run(1)
         end_healthy(section, files, 1)
@@ -322,7 +322,7 @@ def refusing_servers(lab, files):
     with lab.stopped(lab.third):
         lab.third.words[:0] = ["env", f"WEED_JWT_SIGNING_KEY={os.urandom(24).hex()}"]
     lab.request(lab.second.port, "/1,0a637037d6", "PUT", b"refused")
-    with lab.section("Servers refuse each other") as section:
+    with lab.section("Servers refuse each other", "rare-problems.md") as section:
         section.wait(1, "each other")
         with lab.stopped(lab.third):
             del lab.third.words[:2]
@@ -341,7 +341,7 @@ def lost_shards(lab, files):
     with lab.stopped(*lab.servers):
         for shard in sorted(lab.shards(), key=lambda path: path.suffix)[:3]:
             shard.unlink()
-    with lab.section("Too few shards are left", "erasure.md") as section:
+    with lab.section("Too few shards are left", "rare-problems.md") as section:
         section.wait(1, "decode")
         section.run()
         lab.wait("the damage", lambda: lab.run("status", code=1, says="restore"))
@@ -353,10 +353,10 @@ def lost_thin_replicas(lab, files):
     with lab.stopped(*lab.servers):
         for path in {path for server in lab.servers for path in server.directory.glob("pics_1.*")} - set(lab.shards()):
             path.unlink()
-    with lab.section("All thin replicas are lost", "erasure.md") as section:
+    with lab.section("All thin replicas are lost", "rare-problems.md") as section:
         section.wait(1, "decode")
         section.run()
-    with lab.section("Shards are unlisted", "erasure.md") as section:
+    with lab.section("Shards are unlisted", "rare-problems.md") as section:
         section.wait(None, "unlistedShards")
         end_healthy(section, files, 1)
 

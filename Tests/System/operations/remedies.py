@@ -94,8 +94,8 @@ def table(*_):
         importlib.import_module(script)
     check(remedy_table.unfollowed([{"volume repair"}, {"version"}], "remedies") == [{"version"}], "a row without a scenario is not noticed")
     for page, heading, column, *scripts in (("reference/remedies.md", "Commands", 0, "remedies", "storage_remedies", "s3", "s3_admin", "s3_disks", "s3_status"),
-                                            ("operations/backup.md", "What the suggested commands do", 1, "backup_advice"),
-                                            ("operations/mirror.md", "What the printed commands do", 1, "mirror_remedies", "s3_mirror")):
+                                            ("reference/remedies.md", "After a backup or restore", 1, "backup_advice"),
+                                            ("reference/remedies.md", "For a second site", 1, "mirror_remedies", "s3_mirror")):
         check(rows := remedy_table.rows(page, heading, column), f"docs/{page} has no table of remedies")
         check(not (rest := remedy_table.unfollowed(rows, *scripts)), f"no scenario follows these rows of docs/{page}: {rest}")
 

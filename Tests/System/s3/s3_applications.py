@@ -41,7 +41,7 @@ from s3_client import S3, GatewayCluster, completion
 from s3_protocol import gives, policy, signed_form, signed_url
 
 MIB = 1 << 20
-MANUAL = (ROOT / "docs/s3.md").read_text()
+MANUAL = (ROOT / "docs/operations/proxy.md").read_text()
 EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
 
 
@@ -343,11 +343,11 @@ def creators(lab, random):
     lab.wait("the refused uploads to be deleted", lambda: lab.stored_bytes() < 2 * len(data) + 20_000)
 
 
-def start_proxy(lab, kind, gateway):
-    """Starts nginx or Caddy with the manual's settings, and returns a client of it."""
+def start_proxy(lab, kind, gateway, heading="Behind a proxy", probe="healthz"):
+    """Starts nginx or Caddy with the settings under a heading of the manual, and returns a client of it."""
     port, home = lab.free_port(), lab.base / kind
     home.mkdir()
-    text = MANUAL.split(f"```{kind}")[1].split("```")[0].split("\n", 1)[1].replace("127.0.0.1:8333", f"{LOOPBACK}:{gateway.port}")
+    text = MANUAL.split(f"## {heading}\n")[1].split(f"```{kind}")[1].split("```")[0].split("\n", 1)[1].replace("127.0.0.1:8333", f"{LOOPBACK}:{gateway.port}")
     if kind == "nginx":
         folders = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         # Debian's nginx.conf turns compression on.
@@ -358,7 +358,7 @@ def start_proxy(lab, kind, gateway):
         words = ["env", f"HOME={home}", f"XDG_CONFIG_HOME={home}", f"XDG_DATA_HOME={home}", "caddy", "run", "--adapter=caddyfile", f"--config={home}/settings"]
     (home / "settings").write_text(text)
     lab.nodes.append(Node(words, home, port).start())
-    lab.wait(kind, lambda: S3(port, None).expect(200, "GET", "healthz"))
+    lab.wait(kind, lambda: S3(port, None).expect(200, "GET", probe))
     return S3(port)
 
 
@@ -387,6 +387,20 @@ def nginx(lab, random):
 
 def caddy(lab, random):
     through("caddy", lab, random)
+
+
+def website(lab, _):
+    s3 = lab.begin()
+    lab.run(re.search(r"weed (bucket create site.*)", MANUAL)[1])
+    lab.run("bucket set pics -public")
+    for name in "site/index.html", "site/blog/index.html", "site/a b?.css", "site/404.html", "pics/other":
+        s3.put(name, name.encode())
+    site = start_proxy(lab, "nginx", s3, "Host a website", "index.html")
+    for path, status, name in [("/", 200, "index.html"), ("/blog/", 200, "blog/index.html"), ("/?acl", 200, "index.html"), ("/a%20b%3F.css?v=1", 200, "a b?.css"),
+                               ("/absent", 404, "404.html"), ("/pics/other", 404, "404.html")]:
+        reply = site.fetch("GET", path, b"", {"Authorization": "Basic YTpi"})
+        check((reply.status, reply.body) == (status, f"site/{name}".encode()), f"{path} gives {reply.status} {reply.body[:200]}")
+    check([site.fetch(*request).status for request in [("GET", "/%2e%2e/pics/other"), ("DELETE", "/index.html")]] == [400, 403], "the proxy passes on too much")
 
 
 def long(lab, random):
@@ -423,4 +437,4 @@ def long(lab, random):
 
 if __name__ == "__main__":
     python_tools.enter("s3-clients", "boto3==1.43.11")
-    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, origins, details, slashes, unknown, creators, nginx, caddy, long], GatewayCluster)
+    run_scenarios("s3-applications", __doc__, [acls, settings, tags, version2, origins, details, slashes, unknown, creators, nginx, caddy, website, long], GatewayCluster)

@@ -109,7 +109,7 @@ def restic(lab, _):
 
 
 def protected(lab, _):
-    actions = json.loads(re.search(r'\["Create:.*\]', MANUAL)[0])
+    actions = json.loads(re.search(r'\["Create:.*\]', (ROOT / "docs/operations/keys.md").read_text())[0])
     lab.keys(job=actions), lab.s3.put("backups")
     job = S3(lab.s3.port, "job")
     lab.wait("the new key", lambda: job.names("backups") == [])

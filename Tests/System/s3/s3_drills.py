@@ -46,7 +46,7 @@ from skips import skip
 MIB = 1 << 20
 # A result that takes longer than this has waited for the gateway's retries, which last 20 s.
 QUICK_SECONDS = 15
-MOVE = "s3.md", "Move from MinIO or SeaweedFS"
+MOVE = "operations/minio.md", "Copy a bucket"
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not re.match(r"(?i)WEED_|AWS_|RCLONE_|MINIO_|.*_proxy$", name)} | AWS_VARIABLES
 
 
@@ -96,7 +96,7 @@ class Site(GatewayCluster):
 
     def check_bucket(self):
         self.healthy()
-        self.paste(manual("s3.md", "Undo a delete, and repair a bucket", "weed bucket check")[0])
+        self.paste(manual("operations/buckets.md", "Check a bucket", "weed bucket check")[0])
 
 
 class Objects:
@@ -279,7 +279,7 @@ def full(lab, random):
     objects.contents = {name: {None} for name in objects.contents}
     objects.verify()
 
-    lab.paste(manual("operations/cluster.md", "Reclaim space", "weed volume vacuum")[0])
+    lab.paste(manual("operations/space.md", "Reclaim space", "weed volume vacuum")[0])
     lab.check_bucket()
     objects.fill("c/", 10), objects.verify()
     lab.aws(s3, "mb s3://more")
@@ -350,7 +350,7 @@ def undone(lab, random):
     lab.aws(objects.s3, "rm --recursive --only-show-errors s3://photos")
     check(not objects.s3.names("photos"), "the bucket is not empty")
     objects.change("2026/1", b"newer than the mistake")
-    (line,) = manual("s3.md", "Undo a delete, and repair a bucket", "weed bucket undelete")
+    (line,) = manual("operations/rewind.md", "Undelete objects", "weed bucket undelete")
     lab.paste(line, says="31 restored")
     check(objects.s3.names("photos", delimiter="/") == ["2026/"], "objects outside the prefix are back")
     lab.paste(line, {"-prefix=2026/": ""}, says="5 restored")

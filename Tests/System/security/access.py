@@ -172,8 +172,8 @@ def joining(lab):
 
 def s3_port_alone(lab):
     """The manual's first command for S3 opens no other port."""
-    scaffold, start = (line.split("#")[0].split()[1:] for line in (ROOT / "docs/s3.md").read_text().splitlines()[:15] if line.startswith("    weed "))
-    lab.tool(*scaffold, cwd=lab.place("server"))
+    create_key, start = (line.split("#")[0].split()[1:] for line in (ROOT / "docs/s3.md").read_text().splitlines()[:15] if line.startswith("    weed "))
+    lab.tool(*create_key, cwd=lab.place("server"))
     lab.launch_exactly("server", [WEED, *start])
     lab.wait("the gateway", lambda: lab.http("GET", f"http://{NEAR}:8333/", far=True).status == 403)
     listening = subprocess.run(["ss", "-Hltn"], capture_output=True, text=True, check=True).stdout

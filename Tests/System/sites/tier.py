@@ -91,8 +91,8 @@ def filled(files, replication="000", large=0):
     return volume
 
 
-def recorded(site, heading):
-    return RecordedSection(site, "tier.md", heading, {"10.0.0.1:9333": site.addresses, "10.0.0.1:8080": site.servers[0].address})
+def recorded(site, heading, page="tier.md"):
+    return RecordedSection(site, page, heading, {"10.0.0.1:9333": site.addresses, "10.0.0.1:8080": site.servers[0].address})
 
 
 def manual(lab, files):
@@ -172,7 +172,7 @@ def changed(lab, files):
     for fid in victims:
         check((status := files.request("GET", fid).status) == 503, f"{fid}: {status}")
     server.terminate(), a.stop(server), a.join(server)
-    with recorded(a, "Objects are missing or changed") as section:
+    with recorded(a, "Objects are missing or changed", "rare-problems.md") as section:
         section.wait(1, "changed")
         a.run("volume decode", volume, code=1), a.run("backup -dir=backup", code=1)
         a.run("backup forget -dir=backup")
