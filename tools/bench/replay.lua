@@ -1,13 +1,15 @@
 -- Replays prepared requests and checks each response: wrk -t1 ... -s replay.lua URL -- HEADS TAIL SECONDS COUNT STATUS LENGTH
 -- HEADS holds the start of each request, separated by zero bytes, and TAIL their common end. LENGTH is that of the shortest valid body.
+-- It prints the number of responses, the seconds for all, and the median and p99 of the seconds for one, which need a single connection.
 local ffi = require("ffi")
 ffi.cdef("typedef struct { long seconds, nanoseconds; } timespec; int clock_gettime(int, timespec *);")
 local CLOCK_MONOTONIC = 1
 local time = ffi.new("timespec")
 local heads = {}
+local waits = {}
 local sent = 0
 local answered = 0
-local tail, seconds, count, expected, length, began, is_primed
+local tail, seconds, count, expected, length, began, sent_at, is_primed
 
 local function now()
   ffi.C.clock_gettime(CLOCK_MONOTONIC, time)
@@ -27,7 +29,9 @@ end
 local function is_over()
   if sent < count and now() - began < seconds then return false end
   if answered == sent then
-    print(string.format("RESULT %d %f", answered, now() - began))
+    local elapsed = now() - began
+    table.sort(waits)
+    print(string.format("RESULT %d %f %f %f", answered, elapsed, waits[math.ceil(answered * 0.5)], waits[math.ceil(answered * 0.99)]))
     os.exit(0)
   end
   return true
@@ -43,6 +47,7 @@ function request()
   -- An empty request leaves this connection idle while the others finish.
   if is_over() then return "" end
   sent = sent + 1
+  sent_at = now()
   return heads[(sent - 1) % #heads + 1] .. tail
 end
 
@@ -52,5 +57,6 @@ function response(status, headers, body)
     os.exit(1)
   end
   answered = answered + 1
+  waits[answered] = now() - sent_at
   is_over()
 end
