@@ -240,9 +240,9 @@ def three_machines(programs: dict[str, str], base: str, options: argparse.Namesp
     sides = [Side(name, program, base, options, machines=3) for name, program in programs.items() if name != "SeaweedFS"]
     for side in sides:
         side.small = side.put(None, PAGE, SMALL)
-    take_turns(sides, options.rounds,
-               lambda side: side.get("Get 1 KB", side.small, SMALL), lambda side: side.put("Put 1 KB", options.objects * 3, SMALL),
-               *ALONE, Side.transfer_to_all)
+    # The single client comes before the many puts, after which a server may be busy with its disk for a while.
+    take_turns(sides, options.rounds, lambda side: side.get("Get 1 KB", side.small, SMALL), *ALONE,
+               lambda side: side.put("Put 1 KB", options.objects * 3, SMALL), Side.transfer_to_all)
     return finish(sides, "Peak memory of all three, MB")
 
 
@@ -273,7 +273,7 @@ def compare(programs: dict[str, str], options: argparse.Namespace) -> None:
     for shape in options.only or SHAPES:
         began = time.monotonic()
         rows = SHAPES[shape](programs, base, options)
-        say("\n".join([f"{shape}, {time.monotonic() - began:.0f} s", "", *s3_report.table(rows), *s3_report.losses(rows)]))
+        say("\n".join([f"{shape}, {time.monotonic() - began:.0f} s", "", *s3_report.table(rows)]))
         if options.save:
             result = {"command": f"tools/benchmark s3 {settings}", "machine": report.machine(base), "rows": rows,
                       "versions": {name: text for name, text in versions.items() if name in next(iter(rows.values()))}}

@@ -1,4 +1,4 @@
-"""The tables of the S3 benchmark. The manual gets what a client sees, the README beside this file gets the rest, and the manual names all losses."""
+"""The tables of the S3 benchmark. The manual gets what a client sees, and the README beside this file gets the rest."""
 
 import math
 
@@ -30,24 +30,18 @@ def ratios(title: str, cells: Cells) -> dict[str, float]:
     return {name: math.inf if value is None else round(value / best, 2) for name, value in cells.items() if name.startswith("weed")}
 
 
+def marked(title: str, ratio: float) -> str:
+    is_loss = ratio < 1 if is_rate(title) else ratio > 1
+    return f"**{ratio:.2f}**" if is_loss else f"{ratio:.2f}"
+
+
 def table(rows: Rows) -> list[str]:
-    if not rows:
-        return []
     names = list(next(iter(rows.values())))
-    lines = [f"| Measure | {' | '.join(names)} | Ratio to the best peer |", "|---" * (len(names) + 2) + "|"]
-    for title, cells in rows.items():
-        shares = " / ".join(f"{ratio:.2f}" for ratio in ratios(title, cells).values())
-        lines.append(f"| {title} | {' | '.join(figure(cells[name]) for name in names)} | {shares or '–'} |")
+    lines = [f"| Measure | {' | '.join(names)} | Ratio |", "|---" * (len(names) + 2) + "|"]
+    for title in sorted(rows, key=lambda title: title.startswith(("Disk", "Peak"))):
+        shares = " / ".join(marked(title, ratio) for ratio in ratios(title, rows[title]).values())
+        lines.append(f"| {title} | {' | '.join(figure(rows[title][name]) for name in names)} | {shares or '–'} |")
     return [*lines, ""]
-
-
-def losses(rows: Rows) -> list[str]:
-    lost: dict[str, list[str]] = {}
-    for title, cells in rows.items():
-        for name, ratio in ratios(title, cells).items():
-            if ratio < 1 if is_rate(title) else ratio > 1:
-                lost.setdefault(name, []).append(title)
-    return [line for name, titles in lost.items() for line in (f"**Losses of {name}:** {'; '.join(titles)}.", "")]
 
 
 def is_detail(title: str) -> bool:
@@ -55,7 +49,7 @@ def is_detail(title: str) -> bool:
 
 
 def summary(rows: Rows) -> list[str]:
-    return [*table({title: cells for title, cells in rows.items() if not is_detail(title)}), *losses(rows)]
+    return table({title: cells for title, cells in rows.items() if not is_detail(title)})
 
 
 def details(rows: Rows) -> list[str]:

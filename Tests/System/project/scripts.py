@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests which binary the scripts choose, refuse and publish. It needs no build: the programs that they call are stand-ins."""
 
+import json
 import os
 import runpy
 import shutil
@@ -128,6 +129,58 @@ class DebugBuilds(Checkout):
         self.assertEqual(scripts, {command[0] for command in commands} - {"swift"})
         for path in [*scripts, ROOT / "tools/dev/count-instructions"]:
             self.assertIn("require_optimized(", path.read_text(), path)
+
+
+class BenchmarkPages(Checkout):
+    def setUp(self):
+        super().setUp()
+        (self.root / "docs/images").mkdir(parents=True)
+        for page in ("README.md", "docs/benchmarks.md"):
+            shutil.copy(ROOT / page, self.root / page)
+        self.results = self.root / "tools/bench/results.json"
+
+    def render(self, s3):
+        run = {name: value for name, value in json.loads(self.results.read_text()).items() if name != "s3"}
+        self.results.write_text(json.dumps(run | s3))
+        self.call("bench-compare", "--render")
+        self.call("bench-compare", "--check")
+        return [(self.root / page).read_text() for page in ("docs/benchmarks.md", "tools/bench/README.md")]
+
+    def test_a_shape_without_results_says_so(self):
+        self.assertEqual(self.render({})[0].count("No run is recorded"), 3)
+
+    def test_losses_are_marked_and_each_row_stands_once(self):
+        figures = {"A, per second": (10, 40, 20), "B, per second": (80, 40, 20), "C, ms": (10, 40, None), "D, ms": (None, 40, 20), "E, CPU": (30, 40, 20)}
+        rows = {title: dict(zip(("weed", "MinIO", "Garage"), cells, strict=True)) for title, cells in figures.items()}
+        pages = self.render({"s3": {"slow-syncs": {"command": "", "machine": [], "versions": {}, "rows": rows}}})
+        self.assertEqual([[line for line in page.splitlines() if line[2:].startswith(tuple(rows))] for page in pages], [
+            ["| A, per second | 10 | 40 | 20 | **0.25** |", "| B, per second | 80 | 40 | 20 | 2.00 |",
+             "| C, ms | 10 | 40 | over the limit | 0.25 |", "| D, ms | over the limit | 40 | 20 | **inf** |"],
+            ["| E, CPU | 30 | 40 | 20 | **1.50** |"]])
+
+    def test_one_benchmark_keeps_the_results_of_the_other(self):
+        before = json.loads(self.results.read_text())
+        subprocess.run([sys.executable, "-B", "-c", "import report; report.save({'rows': {}})"], cwd=self.results.parent, check=True)
+        self.assertEqual(json.loads(self.results.read_text()), before | {"rows": {}})
+
+
+class SlowSyncs(unittest.TestCase):
+    def test_every_kind_of_sync_is_delayed_and_no_plain_write(self):
+        if not shutil.which("cc"):
+            self.skipTest("needs cc")
+        with mock.patch.object(sys, "path", [str(ROOT / "tools/bench"), *sys.path]):
+            import s3_servers
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        syncs = s3_servers.SlowSyncs(directory)
+        if subprocess.run([*syncs.prefix, "true"], check=False).returncode:
+            self.skipTest("needs seccomp notifications")
+        syncs.delay(1)
+        opened = "import mmap, os; plain = os.open('a', os.O_RDWR | os.O_CREAT); synced = os.open('a', os.O_RDWR | os.O_DSYNC); os.write(plain, b'x')"
+        for call, count in {"os.pwrite(plain, b'x', 0)": 0, "os.fsync(plain)": 1, "os.fdatasync(plain)": 1, "os.write(synced, b'x')": 1,
+                            "os.pwrite(synced, b'x', 0)": 1, "mmap.mmap(plain, 1).flush()": 1}.items():
+            before = syncs.count
+            subprocess.run([*syncs.prefix, sys.executable, "-c", f"{opened}; {call}"], cwd=directory, check=True)
+            self.assertEqual(syncs.count - before, count, call)
 
 
 class Toolchains(Checkout):
