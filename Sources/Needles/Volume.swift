@@ -101,11 +101,18 @@ public final class Volume: Sendable {
     /// Each field that a heartbeat or a periodic task depends on raises ``signal`` when it is set.
     struct State {
         var signal: ChangeSignal?
-        var generation: Generation { didSet { signal?.raise() } }
+        var generation: Generation {
+            didSet {
+                signal?.raise()
+                removedRuns = nil
+            }
+        }
         /// Needles written since the last checkpoint began.
         var recent = RecentMap()
         /// Needles that the running checkpoint is writing to the index.
         var flushing: RecentMap?
+        /// What the library's scans have learned; it stays `nil` in a server, which has none.
+        var removedRuns: RemovedRuns?
         /// An upper bound of the keys in the index, so that larger keys need no index lookup.
         var largestIndexedKey: NeedleKey = .max
         /// The offset of the next record; all earlier records are visible to readers.

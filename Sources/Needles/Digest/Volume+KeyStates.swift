@@ -80,20 +80,8 @@ extension Volume {
         newer += (flushing?.entries ?? []).filter {
             covered.contains($0.key) && recent[$0.key] == nil
         }
-        guard !newer.isEmpty else { return (generation, indexed) }
         newer.sort { $0.key < $1.key }
-        var merged: [KeyedEntry] = []
-        merged.reserveCapacity(indexed.count + min(newer.count, limit))
-        var rest = indexed[...]
-        for change in newer.prefix(limit) {
-            while let older = rest.first, older.key <= change.key {
-                if older.key < change.key { merged.append(older) }
-                rest.removeFirst()
-            }
-            merged.append(change)
-        }
-        merged += rest
-        return (generation, Array(merged.prefix(limit)))
+        return (generation, indexed.overlaid(with: newer, limit: limit))
     }
 
     /// Runs `body`; if the index turns out to be damaged, rebuilds the index and retries once.

@@ -82,6 +82,37 @@ extension [KeyedEntry] {
         }
         return self[low].key == key ? low : nil
     }
+
+    /// Merges up to `limit` sorted entries with sorted `newer` ones, and returns the first `limit`.
+    func overlaid(with newer: [KeyedEntry], limit: Int) -> [KeyedEntry] {
+        guard !newer.isEmpty else { return self }
+        var merged: [KeyedEntry] = []
+        merged.reserveCapacity(count + Swift.min(newer.count, limit))
+        var rest = self[...]
+        for change in newer.prefix(limit) {
+            while let older = rest.first, older.key <= change.key {
+                if older.key < change.key { merged.append(older) }
+                rest.removeFirst()
+            }
+            merged.append(change)
+        }
+        merged += rest
+        merged.removeLast(Swift.max(merged.count - limit, 0))
+        return merged
+    }
+}
+
+extension RandomAccessCollection where Index == Int {
+    /// Returns the first index whose element is in the second part, by a binary search.
+    func partitionPoint(_ isInSecondPart: (Element) -> Bool) -> Int {
+        var low = startIndex
+        var high = endIndex
+        while low < high {
+            let middle = (low + high) / 2
+            if isInSecondPart(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
 }
 
 extension [NeedleKey: IndexEntry] {

@@ -84,8 +84,9 @@ extension VolumeStore {
     ///
     /// Blocks.
     ///
-    /// - Returns: The volumes that may need an `.idx` and have none. They are also logged.
-    func writeLegacyIndexes(of volumes: [Volume]) -> [VolumeID] {
+    /// - Returns: With `findsLosses`, the volumes that may need an `.idx` and have none. They are
+    ///   also logged.
+    func writeLegacyIndexes(of volumes: [Volume], findsLosses: Bool) -> [VolumeID] {
         let deadline = ContinuousClock.now + .seconds(configuration.legacyIndexSeconds)
         let ordered = volumes.map { (volume: $0, files: $0.info.fileCount) }
             .sorted { $0.files < $1.files }
@@ -93,7 +94,7 @@ extension VolumeStore {
             let done = Completion<Bool>()
             volume.environment.committers.submit { [logger] in
                 do throws(NeedleError) {
-                    var isEnough = try volume.writeLegacyIndex(until: deadline)
+                    var isEnough = try volume.writeLegacyIndex(until: deadline) || !findsLosses
                     if !isEnough { isEnough = try !volume.hasEmptyFiles(until: deadline) }
                     done.complete(isEnough)
                 } catch {

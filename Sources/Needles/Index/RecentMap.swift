@@ -14,6 +14,8 @@ struct RecentMap: Sendable {
     /// tag from the key's hash, so that probing rarely reads the entries of other keys. It is empty
     /// as long as `entries` is sorted.
     private var slots: [UInt32] = []
+    /// The first places of `entries`, sorted by key; only ``first(_:in:)`` builds it, not an insert.
+    private var order: [UInt32] = []
     private var expected = 0
     /// Randomizes the hash, because clients choose keys and could otherwise force collisions.
     private static let salt = UInt64.random(in: .min ... .max)
@@ -49,6 +51,39 @@ struct RecentMap: Sendable {
             entries.append((key, entry))
             slots[slot] = tag | UInt32(count)
         }
+    }
+
+    /// Returns up to `limit` entries of a range in key order.
+    mutating func first(_ limit: Int, in keys: ClosedRange<NeedleKey>) -> [KeyedEntry] {
+        guard !slots.isEmpty else {
+            let start = entries.partitionPoint { $0.key >= keys.lowerBound }
+            return Array(entries[start...].prefix(limit).prefix { $0.key <= keys.upperBound })
+        }
+        // Searching a few unsorted entries is cheaper than moving all of `order` for each.
+        if count - order.count > 64 { extendOrder() }
+        let start = order.partitionPoint { entries[Int($0)].key >= keys.lowerBound }
+        let sorted = order[start...].prefix(limit)
+            .prefix { entries[Int($0)].key <= keys.upperBound }.map { entries[Int($0)] }
+        let others = entries[order.count...].filter { keys.contains($0.key) }
+        return sorted.overlaid(with: others.sorted { $0.key < $1.key }, limit: limit)
+    }
+
+    private mutating func extendOrder() {
+        var added = (order.count..<count).map { (key: entries[$0].key, place: UInt32($0)) }
+        added.sort { $0.key < $1.key }
+        var merged: [UInt32] = []
+        merged.reserveCapacity(count)
+        var rest = order[...]
+        for (key, place) in added {
+            if let next = rest.first, entries[Int(next)].key < key {
+                let end = rest.partitionPoint { entries[Int($0)].key > key }
+                merged += rest[..<end]
+                rest = rest[end...]
+            }
+            merged.append(place)
+        }
+        merged += rest
+        order = merged
     }
 
     /// Returns the slot that holds `key`, or the free slot where it would be inserted.

@@ -27,7 +27,7 @@ extension Volume {
     ///
     /// The sequence throws ``NeedleError/cancelled`` if its task is cancelled.
     public struct Keys: AsyncSequence, Sendable {
-        /// The number of index entries per page.
+        /// The largest number of index entries per page.
         static let pageSize = 4096
 
         let volume: Volume

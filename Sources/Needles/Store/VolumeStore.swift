@@ -310,13 +310,18 @@ public final class VolumeStore: Sendable {
     /// Completes queued writes, checkpoints, writes SeaweedFS index files and releases the locks.
     ///
     /// Blocks.
-    public func close() { _ = handOver() }
+    public func close() {
+        // Only a server's operator may start SeaweedFS here without having called `handOver`.
+        _ = close(findsLosses: configuration.keepsInventory)
+    }
 
     /// Closes the store, and returns the volumes in which SeaweedFS would lose files for lack of an
     /// `.idx` file.
     ///
-    /// Blocks.
-    public func handOver() -> [VolumeID] {
+    /// Blocks, and unlike ``close()`` reads the whole index of each volume without that file.
+    public func handOver() -> [VolumeID] { close(findsLosses: true) }
+
+    private func close(findsLosses: Bool) -> [VolumeID] {
         let first = table.state.withLock { state in
             defer { state.isClosed = true }
             return !state.isClosed
@@ -338,7 +343,9 @@ public final class VolumeStore: Sendable {
         }
         let writable = finished.filter { !space.readOnly.contains($0) }.flatMap(
             volumes(inDirectory:))
-        let missing = finish(across: finished) { self.writeLegacyIndexes(of: writable) }
+        let missing = finish(across: finished) {
+            self.writeLegacyIndexes(of: writable, findsLosses: findsLosses)
+        }
         let released = finish(in: finished) { [self] number in
             for volume in volumes(inDirectory: number) { volume.release() }
             for id in table.state.withLock({ $0.slots.withdrawn[number] ?? [:] }).keys {

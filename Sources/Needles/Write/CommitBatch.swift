@@ -577,6 +577,9 @@ struct CommitBatch: ~Copyable {
         let (isDamageChanged, isDigestLost) = volume.state.withLock {
             [staged, lastRecord, counts, tally, lost, deletedBytes, clock, historyMark] state in
             staged.forEach { state.recent.set($0, $1.entry) }
+            if state.removedRuns != nil {
+                staged.forEach { if !$1.entry.isDeleted { state.removedRuns?.exclude($0) } }
+            }
             let isDamageChanged = state.updateDamage(after: staged, lost: lost)
             state.end = end
             state.lastRecord = lastRecord
