@@ -187,10 +187,9 @@ extension Record {
                     crc: crc(buffer, parts), isDelete: isDelete, room: padding)
             }
         }
-        for i in 0..<padding {
-            buffer.writeInteger(
-                i < 4 ? UInt8(truncatingIfNeeded: metaCRC >> UInt32(24 - 8 * i)) : 0)
-        }
+        // The padding is the start of this word, and one write is cheaper than one for each byte.
+        buffer.writeInteger(UInt64(metaCRC) << 32)
+        buffer.moveWriterIndex(to: buffer.writerIndex - 8 + padding)
         return time
     }
 

@@ -11,7 +11,9 @@ extension Volume {
         /// The largest total size of a batch's values.
         public static let maximumBytes = 1 << 30
 
-        var changes: [ChangeGroup.Change] = []
+        private var earlierSteps: [ChangeGroup.Step] = []
+        /// The puts that follow `earlierSteps`.
+        private var smallPuts = SmallPuts()
         var hasMetadata = false
         /// The reason why the first unacceptable change was left out.
         var refusal: NeedleError?
@@ -22,45 +24,65 @@ extension Volume {
         public init() {}
 
         /// The number of changes.
-        public var count: Int { changes.count }
+        public var count: Int { changeCount }
+        private var changeCount = 0
+
+        var steps: [ChangeGroup.Step] {
+            smallPuts.puts.isEmpty ? earlierSteps : earlierSteps + [.puts(smallPuts)]
+        }
 
         /// Adds a put; ``Volume/commit(_:)`` throws if it cannot be stored.
         public mutating func put(
             _ bytes: some Collection<UInt8>, at key: NeedleKey, cookie: UInt32 = 0,
             metadata: Metadata = Metadata()
         ) {
-            add(bytes.count, key, cookie, metadata) { ByteBuffer(bytes: bytes) }
+            add(bytes.count, key, cookie, metadata) { $0.writeBytes(bytes) }
         }
 
         /// Adds a put of the bytes of a span.
         public mutating func put(
             _ bytes: RawSpan, at key: NeedleKey, cookie: UInt32 = 0, metadata: Metadata = Metadata()
         ) {
-            add(bytes.byteCount, key, cookie, metadata) { ByteBuffer(copying: bytes) }
+            add(bytes.byteCount, key, cookie, metadata) { $0.writeBytes(bytes) }
         }
 
         /// Adds a removal, which does nothing if the key has no value by then.
         public mutating func removeValue(at key: NeedleKey, cookie: UInt32 = 0) {
             guard admit(0) else { return }
-            changes.append(ChangeGroup.Change(key: key, cookie: cookie, content: nil))
+            append(ChangeGroup.Change(key: key, cookie: cookie, content: nil))
         }
 
         private mutating func add(
             _ length: Int, _ key: NeedleKey, _ cookie: UInt32, _ metadata: Metadata,
-            copy: () -> ByteBuffer
+            copy: (inout ByteBuffer) -> Void
         ) {
             guard admit(length) else { return }
             do throws(NeedleError) {
                 try metadata.checkValue(length: length, key: key, cookie: cookie)
-                var content = try metadata.content(.bytes(copy()))
-                // The copy is still in the processor's cache.
-                content.checksum = content.body.checksum
-                changes.append(ChangeGroup.Change(key: key, cookie: cookie, content: content))
+                if length < SmallPuts.valueLimit, metadata.isEmpty {
+                    smallPuts.append(key, cookie: cookie, copy)
+                    changeCount += 1
+                } else {
+                    var bytes = ByteBuffer()
+                    copy(&bytes)
+                    var content = try metadata.content(.bytes(bytes))
+                    // The copy is still in the processor's cache.
+                    content.checksum = content.body.checksum
+                    append(ChangeGroup.Change(key: key, cookie: cookie, content: content))
+                    hasMetadata = hasMetadata || !metadata.isEmpty
+                }
                 byteCount += length
-                hasMetadata = hasMetadata || !metadata.isEmpty
             } catch {
                 refusal = .invalid("key \(key) of the batch: \(error)")
             }
+        }
+
+        private mutating func append(_ change: ChangeGroup.Change) {
+            if !smallPuts.puts.isEmpty {
+                earlierSteps.append(.puts(exchange(&smallPuts, with: SmallPuts())))
+            }
+            earlierSteps.append(.change(change))
+            changeCount += 1
         }
 
         private mutating func admit(_ length: Int) -> Bool {
@@ -86,12 +108,12 @@ extension Volume {
     public func commit(_ batch: Batch) async throws(NeedleError) {
         if let refusal = batch.refusal { throw refusal }
         if batch.hasMetadata { try requireMetadataSupport() }
-        guard !batch.changes.isEmpty else { return }
+        guard batch.count > 0 else { return }
         let size = batch.byteCount + batch.count * OperationQueue.overheadBytes
         await admission.enter(size)
         defer { admission.leave(size) }
         try await submit {
-            committer.enqueue(ChangeGroup(batch.changes, completion: $0), for: self)
+            committer.enqueue(ChangeGroup(batch.steps, completion: $0), for: self)
         }
     }
 }

@@ -45,7 +45,10 @@ extension Volume {
                 isCompressed: needle.isCompressed)
         }
 
-        var isEmpty: Bool { self == Metadata() }
+        var isEmpty: Bool {
+            name == nil && contentType == nil && attributes.isEmpty && lastModified == nil
+                && timeToLive == .none && !isCompressed
+        }
 
         /// Throws unless a value of `length` bytes can be stored with this metadata.
         func checkValue(length: Int, key: NeedleKey, cookie: UInt32) throws(NeedleError) {

@@ -7,40 +7,58 @@ extension CommitBatch {
         var cookie: UInt32
     }
 
-    /// The staged needles, by key.
+    /// The staged needles, in the order of their first change.
+    ///
+    /// Keeping that order spares the ``RecentMap`` its hash table if the keys ascend.
     struct Changes {
-        /// The number of keys kept in an array before the rest go to a dictionary.
-        ///
-        /// Most batches have fewer keys, and a linear search of so few is faster than hashing.
+        /// The number of keys up to which a linear search is faster than hashing.
         private static let linearSearchLimit = 32
 
-        private var first: [(key: NeedleKey, needle: Staged)] = []
-        private var others: [NeedleKey: Staged] = [:]
+        private var needles: [(key: NeedleKey, needle: Staged)] = []
+        /// The places in `needles`; empty as long as those are few, or sorted.
+        private var places: [NeedleKey: Int] = [:]
 
-        subscript(key: NeedleKey) -> Staged? {
-            first.first { $0.key == key }?.needle ?? others[key]
+        subscript(key: NeedleKey) -> Staged? { place(of: key).map { needles[$0].needle } }
+
+        @inline(__always)
+        private func place(of key: NeedleKey) -> Int? {
+            needles.count <= Changes.linearSearchLimit
+                ? needles.firstIndex { $0.key == key } : placeAmongMany(of: key)
+        }
+
+        private func placeAmongMany(of key: NeedleKey) -> Int? {
+            guard places.isEmpty else { return places[key] }
+            guard key <= needles[needles.count - 1].key else { return nil }
+            let place = needles.partitionPoint { $0.key >= key }
+            return needles[place].key == key ? place : nil
         }
 
         mutating func set(_ key: NeedleKey, _ needle: Staged) {
-            if let place = first.firstIndex(where: { $0.key == key }) {
-                first[place].needle = needle
-            } else if first.count < Changes.linearSearchLimit {
-                first.append((key, needle))
+            if let place = place(of: key) {
+                needles[place].needle = needle
             } else {
-                others[key] = needle
+                needles.append((key, needle))
+                if needles.count > Changes.linearSearchLimit { indexLast() }
             }
         }
 
-        /// Removes all needles, and keeps the array's memory.
+        private mutating func indexLast() {
+            let last = needles.count - 1
+            let unchecked = (last == Changes.linearSearchLimit ? 1 : last)...last
+            if places.isEmpty, unchecked.allSatisfy({ needles[$0 - 1].key < needles[$0].key }) {
+                return
+            }
+            for place in places.count...last { places[needles[place].key] = place }
+        }
+
+        /// Removes all needles, and keeps the memory of a few.
         mutating func removeAll() {
-            first.removeAll(keepingCapacity: true)
-            if !others.isEmpty { others = [:] }
+            guard needles.count <= Changes.linearSearchLimit else { return self = Changes() }
+            needles.removeAll(keepingCapacity: true)
         }
 
         func forEach(_ body: (NeedleKey, Staged) -> Void) {
-            for (key, needle) in first { body(key, needle) }
-            guard !others.isEmpty else { return }
-            for (key, needle) in others { body(key, needle) }
+            for (key, needle) in needles { body(key, needle) }
         }
     }
 

@@ -231,6 +231,39 @@ struct CommitBatch: ~Copyable {
         return size
     }
 
+    /// Stages a small value without metadata, if its key is new and nothing else needs a decision.
+    ///
+    /// Returns `false` and changes nothing otherwise; the caller then stages an ``Operation``.
+    mutating func stageIfNew(_ put: SmallPuts.Put, _ content: borrowing NeedleContent) -> Bool {
+        guard failure == nil, readOnly == nil, tally == nil, !volume.kind.keepsHistory,
+            data.superBlock.ttl.isNone
+        else { return false }
+        let before = buffer.writerIndex
+        let offset = position
+        do throws(NeedleError) {
+            guard try existing(put.key, forWriting: true) == nil else { return false }
+            clock = volume.environment.now()
+            let (size, _, time) = try Record.encode(
+                (put.key, put.cookie), content, checksum: put.checksum, version: data.version,
+                volumeTTL: .none, now: nextTime(clock), clock: clock, at: offset, into: &buffer)
+            let length = data.length(size: size)
+            try checkRoom(offset, length)
+            count(put.key, nil, offset, length, isDelete: false, time)
+            counts.ages.add(put.key, nil, bytes: length, appendedAt: time)
+            let entry = IndexEntry(offset: offset, size: size)
+            staged.set(put.key, Staged(entry: entry, cookie: put.cookie))
+            return true
+        } catch {
+            buffer.moveWriterIndex(to: before)
+            return false
+        }
+    }
+
+    /// Has ``finish()`` complete a write whose records were staged in parts.
+    mutating func completeLater(_ write: Operation.Write) {
+        pending.append(.write(write, WriteReceipt(recordSize: 0, checksum: 0, isUnchanged: false)))
+    }
+
     /// Keeps a large file's block checksums; if the batch fails, they match no record.
     private func saveBlockRow(of write: Operation.Write, size: UInt32, time: UInt64) {
         var checksums = BlockChecksums()

@@ -48,6 +48,56 @@ import Testing
         #expect(try await volume.value(at: last) == [UInt8(last % 251)])
     }
 
+    /// The batch of a replicated volume stages each put as an operation.
+    @Test(arguments: [false, true], [false, true])
+    func `small puts store the same bytes as single ones`(isShuffled: Bool, isReplicated: Bool)
+        async throws
+    {
+        var keys = Array(1...80 as ClosedRange<NeedleKey>)
+        if isShuffled { keys.shuffle() }
+        keys += [40, 90, 1, 80]
+        var files: [[UInt8]] = []
+        var counts: [Counts] = []
+        for isBatched in [false, true] {
+            let bench = Bench(clock: { 1_700_000_000_000_000_000 })
+            bench.sync = .none
+            let volume = try bench.create(
+                replication: isReplicated ? ReplicaPlacement(parsing: "001") : .single)
+            var batch = Volume.Batch()
+            for (size, key) in keys.enumerated() {
+                let value = pattern(key, size == 50 ? SmallPuts.valueLimit : size)
+                batch.put(value, at: key, cookie: 7)
+                if !isBatched { try await volume.put(value, at: key, cookie: 7) }
+            }
+            #expect(batch.count == keys.count)
+            if isBatched { try await volume.commit(batch) }
+            #expect(
+                try volume.liveSet().count == 81 && volume.get(80, cookie: 7) == pattern(80, 83))
+            counts.append(volume.state.withLock { $0.counts })
+            volume.close()
+            files.append(try bench.scratch.bytes(bench.dataFile))
+        }
+        #expect(files[0] == files[1] && counts[0] == counts[1])
+    }
+
+    @Test func `small puts share an operation, and are published in order`() async throws {
+        var batch = Volume.Batch()
+        for key: NeedleKey in 1...500 { batch.put([1], at: key) }
+        #expect(ChangeGroup(batch.steps) { _ in }.makeOperations(bypass: nil).count == 1)
+        try await volume.commit(batch)
+        #expect(volume.state.withLock { $0.recent.entries.map(\.key) } == Array(1...500))
+    }
+
+    @Test func `a read-only volume takes no small put`() async throws {
+        var batch = Volume.Batch()
+        batch.put([1], at: 1)
+        for canDelete in [false, true] {
+            volume.setReadOnly("frozen", canDelete: canDelete)
+            #expect(await error(of: batch) == .readOnly(1, reason: "frozen"))
+        }
+        #expect(try volume.liveSet() == [:])
+    }
+
     @Test func `a refused change stops the later ones`() async throws {
         try await volume.put([1], at: 1, cookie: 7)
         var batch = Volume.Batch()
