@@ -52,6 +52,8 @@ struct VolumeEnvironment: Sendable {
     var readers: ReaderThreads?
     /// The bytes that the async calls read or write at a time; simulations use fewer.
     var pieceBytes = 1 << 20
+    /// See ``StoreConfiguration/mapsDataFiles``.
+    var mapsDataFiles = false
     var rebaseRules = RebaseRules()
     /// Notifies the store of a change that must be reported to the master.
     var onChange: @Sendable () -> Void

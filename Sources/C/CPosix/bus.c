@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -98,12 +99,17 @@ static void tell(const char *name) {
     if (write(STDERR_FILENO, line, length) < 0) return;
 }
 
-static void on_bus_error(int number, siginfo_t *info, void *context) {
+// Does not return if the fault happened in weed_read_mapped.
+static void recover(siginfo_t *info, void *context) {
     if (recovery && info->si_code == BUS_ADRERR) {
         // The mask is restored here, because saving it would cost every read a system call.
         pthread_sigmask(SIG_SETMASK, &((ucontext_t *)context)->uc_sigmask, 0);
         siglongjmp(*recovery, 1);
     }
+}
+
+static void on_bus_error(int number, siginfo_t *info, void *context) {
+    recover(info, context);
     static char name[PATH_MAX + 16];
     // The number of private copies, and its value when this thread last repeated an access.
     static unsigned copies;
@@ -152,6 +158,36 @@ int weed_watch_mapped_files(void) {
     action.sa_flags = SA_SIGINFO;
     sigfillset(&action.sa_mask);
     return sigaction(SIGBUS, &action, &before);
+}
+
+static struct sigaction embedder;
+static int guard_result = -1;
+
+// The handler within another program, which decides about every SIGBUS that is not ours.
+static void on_embedded_bus_error(int number, siginfo_t *info, void *context) {
+    recover(info, context);
+    // The kernel does not let a program ignore a fault, but only a signal that somebody sent.
+    if (embedder.sa_handler == SIG_IGN && info->si_code <= 0) return;
+    int is_fatal = embedder.sa_handler == SIG_DFL || embedder.sa_handler == SIG_IGN;
+    if (is_fatal || (embedder.sa_flags & SA_RESETHAND)) signal(number, SIG_DFL);
+    if (is_fatal) raise(number);
+    else if (embedder.sa_flags & SA_SIGINFO) embedder.sa_sigaction(number, info, context);
+    else embedder.sa_handler(number);
+}
+
+static void install_guard(void) {
+    if (sigaction(SIGBUS, 0, &embedder) != 0) return;
+    // The earlier handler keeps the mask and the stack that it asked for.
+    struct sigaction action = embedder;
+    action.sa_sigaction = on_embedded_bus_error;
+    action.sa_flags = (embedder.sa_flags & (SA_ONSTACK | SA_NODEFER | SA_RESTART)) | SA_SIGINFO;
+    guard_result = sigaction(SIGBUS, &action, 0);
+}
+
+int weed_guard_mapped_reads(void) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, install_guard);
+    return guard_result;
 }
 
 int64_t weed_file_system_type(const char *path) {

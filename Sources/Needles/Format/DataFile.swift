@@ -21,6 +21,8 @@ final class DataFile: Sendable {
     /// Notices writes by other programs.
     let watch: WriteWatch
     let verified = VerifiedBodies()
+    /// The mapping that a ``ValueSource`` creates, if the store asks for one.
+    let mapping = AtomicLazyReference<FileMapping>()
 
     init(volume: VolumeID, file: any DiskFile, superBlock: SuperBlock) {
         self.volume = volume

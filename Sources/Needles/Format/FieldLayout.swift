@@ -55,6 +55,12 @@ struct FieldLayout {
 }
 
 extension RawSpan {
+    /// Returns four bytes as a big-endian number.
+    @inline(__always)
+    func bigEndianWord(at offset: Int) -> UInt32 {
+        UInt32(bigEndian: unsafe unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self))
+    }
+
     /// Returns up to eight bytes as a big-endian number.
     @inline(__always)
     func bigEndianNumber(in range: Range<Int>) -> UInt64 {

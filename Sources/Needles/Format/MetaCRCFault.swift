@@ -60,22 +60,27 @@ struct MetaCRCFault {
     ///
     /// `head` has the bytes before the data. `rest` has the bytes after it, including the padding.
     static func check(head: RawSpan, rest: ByteBuffer, size: UInt32, version: UInt8) -> Check {
+        check(head: head, rest: rest.readableBytesSpan, size: size, version: version)
+    }
+
+    @inline(__always)
+    static func check(head: RawSpan, rest: RawSpan, size: UInt32, version: UInt8) -> Check {
         let padding = Record.padding(size: size, version: version)
-        let length = rest.readableBytes - padding
+        let length = rest.byteCount - padding
         guard version == 3, padding >= 2, length >= Record.footerLength(version) else {
             return .unknown
         }
         let crc = CRC32C.checksum(
-            rest.readableBytesSpan.extracting(0..<length), continuing: CRC32C.checksum(head))
+            rest.extracting(0..<length), continuing: CRC32C.checksum(head))
         guard padding >= 4 else {
             // The padding has room for only two or three metadata CRC bytes. Read the record's last
             // four bytes, and mask out those that precede the padding.
-            let stored = rest.getInteger(at: rest.writerIndex - 4, as: UInt32.self) ?? 0
+            let stored = rest.bigEndianWord(at: rest.byteCount - 4)
             let spare = UInt32(32 - 8 * padding)
             let metaCRC = Record.metaCRC(crc: crc, isDelete: false, room: padding)
             return stored & (.max >> spare) == metaCRC >> spare ? .confirmed : .unknown
         }
-        let metaCRC = rest.getInteger(at: rest.readerIndex + length, as: UInt32.self) ?? 0
+        let metaCRC = rest.bigEndianWord(at: length)
         guard metaCRC != crc else { return .confirmed }
         return MetaCRCFault(
             metaCRC: metaCRC, expected: crc, length: head.byteCount + length, size: size

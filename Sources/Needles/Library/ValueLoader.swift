@@ -22,7 +22,7 @@ struct ValueLoader: Sendable {
     }
 
     /// The largest record that is read on the caller's thread.
-    private static let callerBytes = 1 << 20
+    static let callerBytes = 1 << 20
 
     let volume: Volume
     let decompressing: Bool
@@ -34,6 +34,31 @@ struct ValueLoader: Sendable {
         case .absent: return nil
         case .undecided:
             return try await volume.offloaded { () throws(NeedleError) in try read(key, cookie) }
+        }
+    }
+
+    /// Like ``load(_:cookie:)``, but faster because it decodes no metadata.
+    func bytes(_ key: NeedleKey, cookie: UInt32?) async throws(NeedleError) -> [UInt8]? {
+        switch BareReader(volume: volume, decompressing: decompressing)
+            .read(key, cookie: cookie, mayBlock: false)
+        {
+        case .found(let bytes): return bytes
+        case .absent: return nil
+        case .undecided: return try await load(key, cookie: cookie)?.bytes
+        case .unread:
+            return try await volume.offloaded { () throws(NeedleError) in
+                try blockingBytes(key, cookie: cookie)
+            }
+        }
+    }
+
+    func blockingBytes(_ key: NeedleKey, cookie: UInt32?) throws(NeedleError) -> [UInt8]? {
+        switch BareReader(volume: volume, decompressing: decompressing)
+            .read(key, cookie: cookie, mayBlock: true)
+        {
+        case .found(let bytes): bytes
+        case .absent: nil
+        case .undecided, .unread: try read(key, cookie)?.bytes
         }
     }
 
@@ -97,6 +122,9 @@ struct ValueLoader: Sendable {
     ) throws(NeedleError) -> LoadedValue? {
         let start = entry.offset + UInt64(LargeRecord.headLength)
         let count = Int(data.length(size: entry.size)) - LargeRecord.headLength
+        if mayBlock {
+            data.file.loadExactly(at: entry.offset, count: LargeRecord.headLength + count)
+        }
         var bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { memory, filled in
             let target = unsafe UnsafeMutableRawBufferPointer(
                 start: memory.baseAddress, count: count)

@@ -20,6 +20,20 @@ extension Volume {
         Entries(keys: keys(in: range), decompressing: decompressing)
     }
 
+    /// Calls `body` with each key of a range and its verified value, in key order.
+    ///
+    /// This is faster than ``entries(in:decompressing:)``, because the bytes are only lent for the
+    /// call and no metadata is decoded. It visits the same values, and ends at the first error,
+    /// which may be one that `body` throws.
+    public func forEachValue(
+        in range: some RangeExpression<NeedleKey> = NeedleKey.min..., decompressing: Bool = false,
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: (_ key: NeedleKey, _ value: RawSpan) throws -> Void
+    ) async throws {
+        var scan = entries(in: range, decompressing: decompressing).makeAsyncIterator()
+        try await scan.lendAll(isolation: isolation, to: body)
+    }
+
     /// The keys of a volume in ascending order.
     ///
     /// This is not a snapshot: a key that is written or removed during iteration may or may not
@@ -98,6 +112,27 @@ extension Volume {
                     case .undecided: value = try await loader.load(file.key, cookie: nil)
                     }
                     if let value { return Entry(value, decompressed: loader.decompressing) }
+                }
+            }
+
+            fileprivate mutating func lendAll(
+                isolation actor: isolated (any Actor)?, to body: (NeedleKey, RawSpan) throws -> Void
+            ) async throws {
+                let reader = BareReader(volume: loader.volume, decompressing: loader.decompressing)
+                records.takesLoneRecords = true
+                while true {
+                    try cursor.checkCancellation()
+                    if records.isExhausted { try await readRecords(isolation: actor) }
+                    if cursor.page.isEmpty { return }
+                    try records.lend(&cursor.page, verifiedBy: reader, to: body)
+                    guard !records.isExhausted, let file = cursor.page.popFirst() else { continue }
+                    let value: [UInt8]?
+                    switch records.decode(file, with: loader) {
+                    case .found(let found): value = found.bytes
+                    case .absent: value = nil
+                    case .undecided: value = try await loader.bytes(file.key, cookie: nil)
+                    }
+                    if let value { try unsafe body(file.key, value.span.bytes) }
                 }
             }
 

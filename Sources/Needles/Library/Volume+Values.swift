@@ -85,8 +85,23 @@ extension Volume {
     public func value(
         at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool
     ) async throws(NeedleError) -> [UInt8]? {
-        try await ValueLoader(volume: self, decompressing: decompressing)
-            .load(key, cookie: cookie)?.bytes
+        try await ValueLoader(volume: self, decompressing: decompressing).bytes(key, cookie: cookie)
+    }
+
+    /// Returns a value like ``value(at:cookie:decompressing:)``, but waits for the disk on the
+    /// caller's thread.
+    ///
+    /// This saves two changes of thread if the value is not cached. It is meant for a program's own
+    /// threads, and not for tasks, whose few threads it would hold up.
+    public func blockingValue(
+        at key: NeedleKey, cookie: UInt32 = 0, decompressing: Bool = false
+    ) throws(NeedleError) -> [UInt8]? {
+        do {
+            return try ValueLoader(volume: self, decompressing: decompressing)
+                .blockingBytes(key, cookie: cookie)
+        } catch {
+            throw error.forEmbedder
+        }
     }
 
     /// Returns the value of a key with its metadata, or `nil` if there is no value.

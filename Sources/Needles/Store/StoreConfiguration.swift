@@ -67,6 +67,15 @@ public struct StoreConfiguration: Sendable {
     /// Without an index file, SeaweedFS still reads a volume, but loses its empty files, and some
     /// of its tools do not work.
     public var legacyIndexSeconds = 5.0
+    /// Whether values that were read in the last minute are copied from a mapping of their file.
+    ///
+    /// That saves `value(at:)`, `blockingValue(at:)` and the scans a system call. Each copy is
+    /// verified, and a truncated file or a bad sector still gives an error. If the kernel has
+    /// dropped such a value from its cache, the caller's thread waits for the disk.
+    ///
+    /// The first read installs a handler of `SIGBUS`, which passes other faults on to the earlier
+    /// handler. A handler that the program installs later must do the same.
+    public var mapsDataFiles = false
     /// The file system, which simulations replace.
     public var disk: any Disk = PosixDisk()
     /// Whether each directory sets space aside, so that deletes and compactions work on a full disk.

@@ -27,6 +27,11 @@ final class FaultyDisk: Disk {
     /// Where the disk says that it is.
     let network = Mutex<String?>(nil)
 
+    /// Whether files give away their descriptors, through which calls can then bypass this disk.
+    let showsDescriptors: Bool
+
+    init(showsDescriptors: Bool = false) { self.showsDescriptors = showsDescriptors }
+
     /// Makes calls fail from here on.
     func fail(_ rule: @escaping Rule) { self.rule.withLock { $0 = rule } }
 
@@ -102,6 +107,7 @@ final class FaultyFile: DiskFile {
     let inner: any DiskFile
     let disk: FaultyDisk
     var path: String { inner.path }
+    var systemDescriptor: CInt? { disk.showsDescriptors ? inner.systemDescriptor : nil }
     private let isDirect: Bool
 
     init(inner: any DiskFile, disk: FaultyDisk, isDirect: Bool = false) {

@@ -70,6 +70,29 @@ int weed_watch_mapped_files(void);
 /// `body` is then abandoned, so it must hold no lock.
 int weed_read_mapped(int (*body)(void *), void *context);
 
+/// From here on `weed_read_mapped` survives a fault, and any other SIGBUS goes to the handler that was
+/// installed before. Only the first call has an effect. 0, or -1 if there can be no handler.
+int weed_guard_mapped_reads(void);
+
+/// A mapping of a file that may grow, and a record of which of its pages were lately in the page cache.
+struct weed_mapping;
+
+/// Null if there is no memory or no handler of SIGBUS. The descriptor must outlive the mapping.
+struct weed_mapping *weed_mapping_create(int fd);
+void weed_mapping_destroy(struct weed_mapping *mapping);
+
+/// Notes that a read has just found a range in the page cache, or brought it there.
+void weed_mapping_note(struct weed_mapping *mapping, uint64_t offset, size_t length);
+
+/// Whether all of a range was noted or copied within about a minute.
+int weed_mapping_has(struct weed_mapping *mapping, uint64_t offset, size_t length);
+
+/// Copies such a range and returns 1; 0 for any other range, and if a page cannot be read.
+int weed_mapping_copy(struct weed_mapping *mapping, void *target, uint64_t offset, size_t length);
+
+/// `weed_crc32c` from the start, several times as fast for long inputs on processors with VPCLMULQDQ.
+uint32_t weed_crc32c_wide(const void *bytes, size_t length);
+
 /// The type of the file system that holds a path, as statfs(2) lists them; -1 and errno.
 int64_t weed_file_system_type(const char *path);
 

@@ -1,6 +1,8 @@
 import Foundation
 
-/// A store under test. Every write is durable on return, and every read copies the value into an array.
+/// A store under test. Every write is durable on return, and every read copies the value once.
+///
+/// The copy goes into a new array, except in a scan of Needles, which lends its own buffer.
 protocol Engine: Sendable {
     static var name: String { get }
     /// The number of settings for reads, of which the fastest counts.

@@ -1,15 +1,18 @@
 import Needles
 
-/// One volume with the default settings.
+/// One volume with the default settings; the second tuning maps the file, as SQLite's does.
 struct NeedlesEngine: Engine {
     static let name = "Needles"
-    static let tunings = 1
+    static let tunings = 2
 
     private let store: VolumeStore
     private let volume: Volume
 
     init(directory: String, valueSize: Int, tuning: Int) async throws {
-        store = try await VolumeStore.open(directory: directory)
+        var configuration = StoreConfiguration(directories: [.init(path: directory, maxVolumes: 1)])
+        configuration.openWaitSeconds = 3600
+        configuration.mapsDataFiles = tuning == 1
+        store = try await VolumeStore.open(configuration)
         volume = try await store.openVolume(1)
     }
 
@@ -33,11 +36,12 @@ struct NeedlesEngine: Engine {
         }
     }
 
-    func get(_ key: UInt64) async throws -> [UInt8] { try await volume.value(at: key) ?? [] }
+    /// Blocks, like the peers' calls.
+    func get(_ key: UInt64) throws -> [UInt8] { try volume.blockingValue(at: key) ?? [] }
 
     func scan() async throws -> Int {
         var total = 0
-        for try await entry in volume.entries() { total += consume(entry.value) }
+        try await volume.forEachValue { _, value in total += value.byteCount }
         return total
     }
 
