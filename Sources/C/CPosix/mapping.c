@@ -77,6 +77,15 @@ void weed_mapping_destroy(struct weed_mapping *mapping) {
     free(mapping);
 }
 
+void weed_mapping_detach(struct weed_mapping *mapping) {
+    for (int number = 0; number < WINDOWS; number++) {
+        struct window *window = mapping->windows[number];
+        if (!window || window->bytes == MAP_FAILED) continue;
+        // The addresses stay valid, because another thread may be copying.
+        (void)mmap(window->bytes, WINDOW_BYTES, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
+    }
+}
+
 void weed_mapping_note(struct weed_mapping *mapping, uint64_t offset, size_t length) {
     struct window *_Atomic *slot = slot_of(mapping, offset, length);
     if (!slot) return;

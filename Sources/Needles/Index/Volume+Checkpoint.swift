@@ -219,6 +219,8 @@ extension Volume {
                 return state.generation
             }
             if successor == nil { generation.index.close() }
+            // The next opening must be able to drop cached pages; see ``UnwrittenPages``.
+            generation.data.mapping.load()?.detach()
         }
     }
 }

@@ -20,6 +20,11 @@ package final class FileMapping: Sendable {
 
     deinit { unsafe weed_mapping_destroy(OpaquePointer(bitPattern: address)) }
 
+    /// Lets go of the file's pages, which the kernel cannot drop while they are mapped.
+    ///
+    /// Copies give zeros from here on.
+    package func detach() { unsafe weed_mapping_detach(OpaquePointer(bitPattern: address)) }
+
     /// Notes that a read has just found a range in the page cache, or brought it there.
     package func noteCached(at offset: UInt64, count: Int) {
         unsafe weed_mapping_note(OpaquePointer(bitPattern: address), offset, count)

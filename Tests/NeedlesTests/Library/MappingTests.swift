@@ -62,6 +62,14 @@ private final class MappedStore {
         for _ in 0..<2 { #expect(try await mapped.volume.value(at: 1) == pattern(9, size)) }
     }
 
+    @Test func `a closed store maps nothing, even while its volume is held`() throws {
+        let mapped = try MappedStore(size: 10_000)
+        #expect(mapped.isMapped)
+        mapped.store.close()
+        #expect(!mapped.isMapped)
+        #expect(throws: NeedleError.closed(1)) { try mapped.volume.blockingValue(at: 1) }
+    }
+
     /// A cut within a page leaves zeros, and one before the page raises the signal.
     @Test(arguments: [100, 10_000, 100_000])
     func `a truncated file gives an error`(size: Int) async throws {

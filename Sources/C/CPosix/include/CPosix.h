@@ -81,6 +81,9 @@ struct weed_mapping;
 struct weed_mapping *weed_mapping_create(int fd);
 void weed_mapping_destroy(struct weed_mapping *mapping);
 
+/// Lets go of the file's pages, which the kernel cannot drop while they are mapped. Copies then give zeros.
+void weed_mapping_detach(struct weed_mapping *mapping);
+
 /// Notes that a read has just found a range in the page cache, or brought it there.
 void weed_mapping_note(struct weed_mapping *mapping, uint64_t offset, size_t length);
 
