@@ -30,8 +30,12 @@ extension Record {
         // Separate calls avoid the runtime type lookups of a parameter pack.
         buffer.writeInteger(header.cookie)
         buffer.writeInteger(header.key)
-        buffer.writeInteger(UInt32(dataLength))
-        if hasFields { buffer.writeInteger(UInt32(dataLength)) }
+        // One write holds the size, which is set below, and the length of the data.
+        if hasFields {
+            buffer.writeInteger(UInt64(dataLength))
+        } else {
+            buffer.writeInteger(UInt32(dataLength))
+        }
         let headLength = buffer.writerIndex - start
         if hasData, case .bytes(let bytes) = content.body { buffer.writeImmutableBuffer(bytes) }
         let fields = buffer.writerIndex
