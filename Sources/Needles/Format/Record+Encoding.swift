@@ -30,8 +30,12 @@ extension Record {
         // Separate calls avoid the runtime type lookups of a parameter pack.
         buffer.writeInteger(header.cookie)
         buffer.writeInteger(header.key)
-        buffer.writeInteger(UInt32(dataLength))
-        if hasFields { buffer.writeInteger(UInt32(dataLength)) }
+        // One write holds the size, which is set below, and the length of the data.
+        if hasFields {
+            buffer.writeInteger(UInt64(dataLength))
+        } else {
+            buffer.writeInteger(UInt32(dataLength))
+        }
         let headLength = buffer.writerIndex - start
         if hasData, case .bytes(let bytes) = content.body { buffer.writeImmutableBuffer(bytes) }
         let fields = buffer.writerIndex
@@ -187,10 +191,9 @@ extension Record {
                     crc: crc(buffer, parts), isDelete: isDelete, room: padding)
             }
         }
-        for i in 0..<padding {
-            buffer.writeInteger(
-                i < 4 ? UInt8(truncatingIfNeeded: metaCRC >> UInt32(24 - 8 * i)) : 0)
-        }
+        // The padding is the start of this word, and one write is cheaper than one for each byte.
+        buffer.writeInteger(UInt64(metaCRC) << 32)
+        buffer.moveWriterIndex(to: buffer.writerIndex - 8 + padding)
         return time
     }
 
