@@ -1,6 +1,6 @@
 import Foundation
 
-/// A store under test. Every write is durable on return, and every read copies the value once.
+/// A store under test, whose writes are durable on return and whose reads copy the value once.
 ///
 /// The copy goes into a new array, except in a scan of Needles, which lends its own buffer.
 protocol Engine: Sendable {
