@@ -36,6 +36,18 @@ import Testing
         #expect(crc(Array(bytes[5...]), continuing: crc(Array(bytes[..<5]))) == slow(bytes))
     }
 
+    /// From 2,048 bytes on, some processors fold 256 and then 64 bytes at a time.
+    @Test func everyRemainderOfAFoldedRun() {
+        var generator = SeededGenerator(seed: 7)
+        let bytes = (0..<2400).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
+        var expected = slow(Array(bytes[..<2040]))
+        for length in 2041...bytes.count {
+            expected = crc([bytes[length - 1]], continuing: expected)
+            #expect(crc(Array(bytes[..<length])) == expected)
+            #expect(crc(Array(bytes[3..<length]), continuing: crc(Array(bytes[..<3]))) == expected)
+        }
+    }
+
     @Test func everyLengthAndEverySplit() {
         var generator = SeededGenerator(seed: 42)
         let bytes = (0..<67).map { _ in UInt8.random(in: .min ... .max, using: &generator) }

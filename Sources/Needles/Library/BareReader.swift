@@ -99,7 +99,7 @@ struct BareReader {
             !fields.flags.contains(.compressed) || (!decompressing && size != Record.emptyFileSize),
             Record.isRight(
                 stored: rest.bigEndianWord(at: footer),
-                for: CRC32C.wideChecksum(rest.extracting(0..<length)))
+                for: CRC32C.checksum(rest.extracting(0..<length)))
         else { return .undecided }
         switch MetaCRCFault.check(
             head: head, rest: rest.extracting(length..<rest.byteCount), size: size, version: 3)

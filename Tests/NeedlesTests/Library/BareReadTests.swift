@@ -136,13 +136,4 @@ import Testing
         #expect(keys == Array(11...900))
         #expect(disk.cachedReads.withLock { $0.count } == 3)
     }
-
-    @Test func `the wide checksum is the ordinary one`() {
-        let bytes = pattern(1, 70_000)
-        for length in Array(0...1100) + [69_000] {
-            let part = unsafe bytes.span.bytes.extracting(length % 7..<length % 7 + length)
-            let isSame = CRC32C.wideChecksum(part) == CRC32C.checksum(part)
-            #expect(isSame, "\(length) bytes")
-        }
-    }
 }

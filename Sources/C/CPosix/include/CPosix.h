@@ -93,9 +93,6 @@ int weed_mapping_has(struct weed_mapping *mapping, uint64_t offset, size_t lengt
 /// Copies such a range and returns 1; 0 for any other range, and if a page cannot be read.
 int weed_mapping_copy(struct weed_mapping *mapping, void *target, uint64_t offset, size_t length);
 
-/// `weed_crc32c` from the start, several times as fast for long inputs on processors with VPCLMULQDQ.
-uint32_t weed_crc32c_wide(const void *bytes, size_t length);
-
 /// The type of the file system that holds a path, as statfs(2) lists them; -1 and errno.
 int64_t weed_file_system_type(const char *path);
 
