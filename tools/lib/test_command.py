@@ -1,7 +1,7 @@
 """Installs what is missing and runs the tests.
 
-  tools/test           lint, the tests of the engine, LMDB, Raft and the libraries, and one real cluster
-  tools/test full      the rest of CI: the tests of the servers, the simulators, real processes, the fuzzer's corpus
+  tools/test           the tests of the engine, LMDB, Raft and the libraries, and one real cluster
+  tools/test full      the rest of CI: lint, the tests of the servers, the simulators, real processes, the fuzzer's corpus
   tools/test system    every long check on a release build, the fuzzer, and upgrades; run it before a release
 
 Names after the suite select steps: `tools/test NeedlesTests`, `tools/test system interop`.
