@@ -33,7 +33,7 @@ package struct BucketError: Error, Sendable, Equatable, Codable, CustomStringCon
         self.description = description
     }
 
-    /// Whether the cluster is at fault for now, so that the same request may succeed later.
+    /// Whether an outage or a race is the cause, so that the same request may succeed later.
     package var isTemporary: Bool { [.unavailable, .unknown, .conflict, .sealed].contains(kind) }
 
     /// Returns whether a failed request may have changed a name, or may still do so.
