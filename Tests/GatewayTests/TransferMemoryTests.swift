@@ -40,6 +40,8 @@ import Testing
         func borrowAll(_ direction: MemoryLoan.Direction) -> [MemoryLoan] {
             (0..<1024).compactMap { _ in memory.lend(2 * Self.megabyte, to: direction) }
         }
+        // Each round of quick returns doubles the window of uploads.
+        #expect((0..<4).map { _ in borrowAll(.upload).count } == [2, 4, 8, 12])
         do {
             let uploads = borrowAll(.upload)
             let downloads = borrowAll(.download)
@@ -51,6 +53,17 @@ import Testing
         let held = exhaust(.anonymous)
         #expect(borrowAll(.upload).isEmpty)
         withExtendedLifetime(held) {}
+    }
+
+    @Test func slowChunksNarrowTheWindowOfUploadsUntilOneIsQuick() {
+        var window = UploadWindow()
+        func round(taking time: Duration) -> Int {
+            let count = (0..<100).count { _ in window.admit() }
+            for _ in 0..<count { window.end(after: time) }
+            return count
+        }
+        let sizes = [0, 0, 0, 1500, 3000, 3000, 0, 0].map { round(taking: .milliseconds($0)) }
+        #expect(sizes == [2, 4, 8, 12, 12, 1, 1, 2])
     }
 
     @Test func callersWhoTakeAllTheyCanLeaveRoomForEveryoneElse() throws {

@@ -17,6 +17,8 @@ package final class BucketHost: Sendable {
     private static let deleteWindow = 64
     /// The number of removals that wait for other members at a time, each of which needs a connection.
     private static let replicatedRemovalWindow = 128
+    /// How long a request begins further removals, so that slow syncs do not outlast the gateway's timeout.
+    private static let removalTime = Duration.seconds(4)
     /// The most bytes that a chunk's record has besides its data.
     private static let fieldBytes: UInt64 = 64
     private static let markerLifetime = Duration.milliseconds(20)
@@ -242,7 +244,11 @@ package final class BucketHost: Sendable {
     {
         let isAlone = replicas.activeEpoch(of: volume)?.peers.isEmpty ?? true
         let window = isAlone ? removals.count : Self.replicatedRemovalWindow
+        let deadline = environment.now + Self.removalTime
         return await removals.mapConcurrently(window: window) { removal in
+            guard self.environment.now < deadline else {
+                throw BucketError(.unavailable, "the removals take too long")
+            }
             let change = BucketChange(
                 record: removal.key, in: volume.id, expected: removal.expected, new: nil)
             try await self.apply(change, to: volume, submit)

@@ -23,6 +23,8 @@ package struct BatchDelete: Sendable {
     private struct Plan: Sendable {
         let removal: Removal
         let extents: [Extent]
+
+        var chunkCount: Int { extents.reduce(0) { $0 + $1.keys.count } }
     }
 
     /// The number of reads, single deletes or deletes of chunks that run at a time.
@@ -40,26 +42,18 @@ package struct BatchDelete: Sendable {
         let planned = plans.indices.compactMap { index in
             (try? plans[index].get()).map { (index: index, plan: $0) }
         }
-        let outcomes: [Removal.Outcome]
+        var refused: [Int] = []
         do {
             // After an outage has failed the reads, the request would only wait for it once more.
             if let failure = results.first(where: \.isTemporaryFailure) { try failure.get() }
-            outcomes = try await send(planned.map(\.plan.removal))
-        } catch {
-            for (index, _) in planned { results[index] = .failure(error) }
-            return results
-        }
-        var refused: [Int] = []
-        var unused: [Extent] = []
-        for ((index, plan), outcome) in zip(planned, outcomes) {
-            switch outcome {
-            case .acknowledged: unused += plan.extents
-            case .refused: refused.append(index)
-            case .unknown:
+            for ((index, _), outcome) in zip(planned, try await remove(planned.map(\.plan))) {
+                if outcome == .refused { refused.append(index) }
+                guard outcome == .unknown else { continue }
                 results[index] = .failure(BucketError(.unknown, "the delete was interrupted"))
             }
+        } catch {
+            for (index, _) in planned { results[index] = .failure(error) }
         }
-        for lane in unused.batches(of: unused.count / Self.window + 1) { bucket.free(Array(lane)) }
         let repeated = await refused.mapConcurrently(window: Self.window) { index in
             let item = try items[index].get()
             try await BucketObject(item.name, in: bucket).delete(if: item.condition)
@@ -81,20 +75,35 @@ package struct BatchDelete: Sendable {
         return Plan(removal: Removal(object.key, expected: seen?.tag), extents: seen?.extents ?? [])
     }
 
+    /// Removes the records, and deletes the chunks of those that are known to be gone.
+    private func remove(_ plans: [Plan]) async throws -> [Removal.Outcome] {
+        guard !plans.isEmpty else { return [] }
+        let undeleted = bucket.cache.undeleted
+        let total = plans.reduce(0) { $0 + $1.chunkCount }
+        var uncertain = 0
+        await undeleted.beginBatch(of: total, in: bucket)
+        defer { undeleted.endBatch(of: total, uncertain: uncertain, in: bucket) }
+        let outcomes = try await send(plans.map(\.removal))
+        var unused: [Extent] = []
+        for (plan, outcome) in zip(plans, outcomes) {
+            if outcome == .acknowledged { unused += plan.extents }
+            if outcome == .unknown { uncertain += plan.chunkCount }
+        }
+        for lane in unused.batches(of: unused.count / Self.window + 1) { bucket.free(Array(lane)) }
+        return outcomes
+    }
+
     private func send(_ removals: [Removal]) async throws -> [Removal.Outcome] {
-        guard !removals.isEmpty else { return [] }
-        let reply: HostReply
+        let unknown = removals.map { _ in Removal.Outcome.unknown }
         do {
-            reply = try await bucket.call(.remove(removals))
+            let bytes = try await bucket.call(.remove(removals)).bytes
+            let outcomes = bytes.readableBytesView.compactMap(Removal.Outcome.init)
+            return outcomes.count == removals.count ? outcomes : unknown
         } catch {
+            if error.kind == .unknown { return unknown }
             // A server of release 0.6 fails a request that it does not know.
             guard error.kind == .failed else { throw error }
             return removals.map { _ in .refused }
         }
-        let outcomes = reply.bytes.readableBytesView.compactMap(Removal.Outcome.init)
-        guard outcomes.count == removals.count else {
-            throw BucketError(.unknown, "the server has not reported on every delete")
-        }
-        return outcomes
     }
 }

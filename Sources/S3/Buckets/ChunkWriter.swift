@@ -44,6 +44,8 @@ struct ChunkWriter {
     private var ids: ChunkIDs
     /// The chunks in the object's order; one has no size until it is acknowledged.
     private var chunks: [(id: FileID, size: UInt32)] = []
+    /// The failed attempts, which are repeated one at a time because their number may have been the cause.
+    private var failures: [(attempt: Attempt, error: BucketError)] = []
     private var retries: Retries?
 
     init(_ bucket: BucketHandle) {
@@ -161,7 +163,10 @@ struct ChunkWriter {
     mutating func write(_ whole: LastChunk, as kind: NameRecord.Kind) async throws -> NameRecord {
         let size = UInt64(whole.bytes.readableBytes)
         var attempt = try await begin(whole.bytes, of: size)
-        while let sent = attempt { attempt = try await repetition(after: sent.send(in: bucket)) }
+        while let sent = attempt {
+            note(await sent.send(in: bucket))
+            attempt = try await nextRepetition()
+        }
         return record(ofSize: size, endingWith: whole, as: kind)
     }
 
@@ -209,7 +214,7 @@ struct ChunkWriter {
     {
         var loan: MemoryLoan?
         repeat {
-            loan = bucket.spare?.lend(chunkSize, to: .upload)
+            loan = failures.isEmpty ? bucket.spare?.lend(chunkSize, to: .upload) : nil
         } while try await loan == nil ? settleOne(of: &flights) : false
         launch(try await begin(chunk, of: left, loan: loan), in: &flights)
         return loan != nil
@@ -220,10 +225,11 @@ struct ChunkWriter {
         flights.addTask { [bucket] in await attempt.send(in: bucket) }
     }
 
-    /// Waits for the end of any attempt, and repeats it if it has failed; returns `false` if there is none.
+    /// Waits for the end of one attempt, or returns `false` if all chunks are stored.
     private mutating func settleOne(of flights: inout Flights) async throws -> Bool {
+        if flights.isEmpty { launch(try await nextRepetition(), in: &flights) }
         guard let outcome = try await flights.next() else { return false }
-        launch(try await repetition(after: outcome), in: &flights)
+        note(outcome)
         return true
     }
 
@@ -248,10 +254,11 @@ struct ChunkWriter {
         return attempt
     }
 
-    /// Takes note of an outcome, and returns the next attempt if its chunk needs one.
-    private mutating func repetition(after outcome: Outcome) async throws -> Attempt? {
-        note(outcome)
-        guard case .failed(let attempt, let error) = outcome else { return nil }
+    /// Returns a new attempt for the first chunk that has failed, if any has.
+    private mutating func nextRepetition() async throws -> Attempt? {
+        guard !failures.isEmpty else { return nil }
+        failures.sort { $0.attempt.index < $1.attempt.index }
+        let (attempt, error) = failures.removeFirst()
         guard error.kind != .standby else { throw error }
         // The chunks that were in flight together share one pause and one new run of ids.
         if attempt.run == ids.run {
@@ -270,6 +277,7 @@ struct ChunkWriter {
             chunks[index] = (id, size)
             retries = nil
         case .failed(let attempt, let error):
+            failures.append((attempt, error))
             guard error.kind != .standby else { return }
             // The failed write may have reached a disk, or may still do so. Its id is therefore
             // deleted and never used again. An extent of one byte stands for the one chunk.

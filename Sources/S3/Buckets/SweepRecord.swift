@@ -92,11 +92,14 @@ package struct SweepRecord: Sendable {
         return try await bucket.records.swap(RecordKey.sweep, from: stored, to: new)
     }
 
-    /// Records that a gateway has failed to delete `count` more chunks.
-    static func add(undeleted count: Int, to bucket: BucketHandle) async throws {
+    /// Records that a gateway has failed to delete `count` more chunks, and has deleted `withdrawn` announced ones.
+    static func add(undeleted count: Int, withdrawing withdrawn: Int = 0, to bucket: BucketHandle)
+        async throws
+    {
         for _ in 0..<attempts {
             let old = try await SweepRecord(of: bucket)
-            let undeleted = old.undeleted.lowerBound..<old.undeleted.upperBound + count
+            let swept = min(old.undeleted.lowerBound + withdrawn, old.undeleted.upperBound)
+            let undeleted = swept..<old.undeleted.upperBound + count
             if try await old.replace(finding: old.storedFinding, undeleted: undeleted) { return }
         }
         throw BucketError(.unavailable, "other gateways keep changing the record of the sweeps")

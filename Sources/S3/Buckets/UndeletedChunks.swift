@@ -16,6 +16,10 @@ package final class UndeletedChunks: Sendable {
         /// The chunks whose delete is under way.
         var pending = 0
         var failed = 0
+        /// The chunks whose records a batch delete is removing.
+        var atStake = 0
+        /// The number that the record has got in advance, for the case that this gateway dies.
+        var announced = 0
     }
 
     private let buckets = Mutex<[Bucket: Counts]>([:])
@@ -33,25 +37,58 @@ package final class UndeletedChunks: Sendable {
         }
     }
 
+    /// Has the bucket's record expect the chunks of a batch delete, if a crash would leave suspiciously many.
+    ///
+    /// ``store(_:_:isStopping:)`` withdraws that number once the gateway has nothing left to delete. A
+    /// failure, as on a full disk, must not stop the delete.
+    func beginBatch(of count: Int, in handle: BucketHandle) async {
+        let bucket = Bucket(name: handle.name, id: handle.id)
+        var unannounced = 0
+        update(bucket) { counts in
+            counts.atStake += count
+            unannounced = counts.atStake + counts.pending - counts.announced
+        }
+        guard unannounced > Sweep.harmlessCount,
+            (try? await SweepRecord.add(undeleted: unannounced, to: handle)) != nil
+        else { return }
+        update(bucket) { $0.announced += unannounced }
+    }
+
+    /// Ends a batch whose unused chunks are being deleted, except the `uncertain` ones that may still have a name.
+    func endBatch(of count: Int, uncertain: Int, in bucket: BucketHandle) {
+        update(Bucket(name: bucket.name, id: bucket.id)) { counts in
+            counts.atStake -= count
+            counts.failed += uncertain
+        }
+    }
+
     /// Adds the counts to the buckets' records; if the gateway `isStopping`, pending deletes count as failed.
     package func store(
         _ environment: any BucketEnvironment, _ cache: BucketCache, isStopping: Bool = false
     ) async {
         for bucket in buckets.withLock({ Array($0.keys) }).sorted(by: { $0.id < $1.id }) {
             var count = 0
+            var withdrawn = 0
             update(bucket) { counts in
                 count = exchange(&counts.failed, with: 0)
                 if isStopping { count += exchange(&counts.pending, with: 0) }
+                if counts.atStake + counts.pending == 0 {
+                    withdrawn = exchange(&counts.announced, with: 0)
+                }
             }
-            guard count > 0 else { continue }
+            guard count + withdrawn > 0 else { continue }
             do {
                 let handle = BucketHandle(bucket.name, id: bucket.id, environment, cache)
-                try await SweepRecord.add(undeleted: count, to: handle)
+                try await SweepRecord.add(undeleted: count, withdrawing: withdrawn, to: handle)
             } catch {
                 guard ![.noBucket, .standby].contains((error as? BucketError)?.kind) else {
                     continue
                 }
-                update(bucket) { $0.failed += count }
+                update(bucket) { counts in
+                    counts.failed += count
+                    // A second withdrawal could cancel chunks that have really stayed.
+                    if !BucketError.mayHaveChangedName(error) { counts.announced += withdrawn }
+                }
             }
         }
     }

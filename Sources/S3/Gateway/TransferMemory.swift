@@ -36,7 +36,7 @@ final class TransferMemory: SpareMemory {
         var pieceLimit: UInt64 {
             memory.state.withLock { [claimant, limit = memory.limit] state in
                 // Whole chunks are fastest, so only a gateway that begins to fill up cuts them.
-                guard state.isBusy(of: limit) else { return .max }
+                guard state.used >= State.busyMark(of: limit) else { return .max }
                 let fits = state.allows(
                     Self.busyPieceBytes, to: claimant, of: limit, isFavored: false)
                 return fits ? Self.busyPieceBytes : Self.smallBytes
@@ -93,11 +93,8 @@ final class TransferMemory: SpareMemory {
         /// The least that a group may take from the reserve, which is enough for one chunk.
         private static let leastAllowance: UInt64 = 2 << 20
 
-        /// The most that uploads borrow together, which stays within what one volume lets wait.
-        private static let uploadLoanLimit: UInt64 = 24 << 20
-
         private(set) var used: UInt64 = 0
-        private var uploadLoans: UInt64 = 0
+        private var uploads = UploadWindow()
         private var groups: [Claimant.Group: UInt64] = [:]
         private var addresses: [Claimant: UInt64] = [:]
 
@@ -117,25 +114,24 @@ final class TransferMemory: SpareMemory {
                 && addresses[claimant, default: 0] + count <= room * Self.addressWeight
         }
 
-        func isBusy(of limit: UInt64) -> Bool { used >= limit / 8 }
+        /// Returns the use from which a gateway counts as busy.
+        static func busyMark(of limit: UInt64) -> UInt64 { limit / 8 }
 
         /// Takes memory that belongs to no caller, but never so much that the gateway becomes busy.
         mutating func lend(_ count: UInt64, to direction: MemoryLoan.Direction, of limit: UInt64)
             -> Bool
         {
-            var new = self
-            new.used += count
-            if direction == .upload { new.uploadLoans += count }
-            guard !new.isBusy(of: limit), new.uploadLoans <= Self.uploadLoanLimit else {
-                return false
-            }
-            self = new
+            guard used + count < Self.busyMark(of: limit), direction == .download || uploads.admit()
+            else { return false }
+            used += count
             return true
         }
 
-        mutating func takeBack(_ count: UInt64, from direction: MemoryLoan.Direction) {
+        mutating func takeBack(
+            _ count: UInt64, from direction: MemoryLoan.Direction, after time: Duration
+        ) {
             used -= count
-            if direction == .upload { uploadLoans -= count }
+            if direction == .upload { uploads.end(after: time) }
         }
 
         mutating func add(_ change: Int64, for claimant: Claimant) {
@@ -159,7 +155,10 @@ final class TransferMemory: SpareMemory {
 
     func lend(_ bytes: UInt64, to direction: MemoryLoan.Direction) -> MemoryLoan? {
         guard state.withLock({ $0.lend(bytes, to: direction, of: limit) }) else { return nil }
-        return MemoryLoan { self.state.withLock { $0.takeBack(bytes, from: direction) } }
+        let start = ContinuousClock.now
+        return MemoryLoan {
+            self.state.withLock { $0.takeBack(bytes, from: direction, after: .now - start) }
+        }
     }
 
     private func refusal() -> S3Error {

@@ -105,7 +105,7 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
             let client = GatewayClient(gateway, BucketRun.buckets[0])
             let changes = Box(0)
             client.request.holdsBefore = { operation in
-                if case .change = operation { changes.value += 1 }
+                if case .change(RecordKey.objects, _, _) = operation { changes.value += 1 }
                 return false
             }
             try run.world.finish { try await client.deleteAll(names.map { ($0, nil) }) }
@@ -113,6 +113,34 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
             try run.perform { try await $0.list() }
             try run.world.run(for: second)
             run.site.checker.checkSwept(BucketRun.buckets[0])
+        }
+    }
+
+    @Test(arguments: [false, true]) func aSweepExpectsTheChunksOfABatchOnlyIfItsGatewayDies(
+        dies: Bool
+    ) {
+        BucketScript.play(replication: 0) { run in
+            let names = (0..<10).map { Array("\($0)".utf8) }
+            for name in names { try run.perform { try await $0.put(name, content: large) } }
+            let gateway = SimulatedGateway(run.site, node: 7, sweepWait: .seconds(180))
+            let client = GatewayClient(gateway, BucketRun.buckets[0])
+            client.request.holdsAfter = { operation in
+                if case .remove = operation, dies { gateway.isAlive = false }
+                return false
+            }
+            try run.world.outcome(
+                of: run.world.start { try await client.deleteAll(names.map { ($0, nil) }) })
+            try run.world.run(for: 5 * second)
+            try run.world.finish {
+                await gateway.cache.undeleted.store(client.request, gateway.cache)
+            }
+            let bucket = run.client().bucket
+            let isDue = try run.world.finish {
+                try await SweepRecord(of: bucket).claim(every: .seconds(1 << 30))
+            }
+            let swept = try run.world.finish { try await Sweep(bucket).finish(isForced: false) }
+            try run.world.expect(isDue == dies, "an early sweep only after the crash")
+            try run.world.expect(swept == (dies ? 130 : 0), "another number than \(swept)")
         }
     }
 
