@@ -11,14 +11,17 @@ package final class BucketHandle: Sendable {
     let environment: any BucketEnvironment
     let cache: BucketCache
     let spare: (any SpareMemory)?
+    /// Whether the handle comes from ``guessed()``, so that its change only assumes that the name is new.
+    let isGuess: Bool
     private let began: Duration
     private let tiedVolume = Mutex<VolumeID>(0)
 
     package init(
         _ name: BucketName, _ environment: any BucketEnvironment, _ cache: BucketCache,
-        spare: (any SpareMemory)? = nil
+        spare: (any SpareMemory)? = nil, isGuess: Bool = false
     ) {
         self.name = name
+        self.isGuess = isGuess
         self.spare = spare
         self.environment = environment
         self.cache = cache
@@ -27,9 +30,11 @@ package final class BucketHandle: Sendable {
 
     /// Creates a handle that is tied to the names volume `id`.
     convenience init(
-        _ name: BucketName, id: VolumeID, _ environment: any BucketEnvironment, _ cache: BucketCache
+        _ name: BucketName, id: VolumeID, _ environment: any BucketEnvironment,
+        _ cache: BucketCache,
+        isGuess: Bool = false
     ) {
-        self.init(name, environment, cache)
+        self.init(name, environment, cache, isGuess: isGuess)
         tiedVolume.withLock { $0 = id }
     }
 
@@ -46,7 +51,7 @@ package final class BucketHandle: Sendable {
         guard id == 0, let volume = cache.responsiveNames(of: name, now: environment.now) else {
             return nil
         }
-        return BucketHandle(name, id: volume, environment, cache)
+        return BucketHandle(name, id: volume, environment, cache, isGuess: true)
     }
 
     var absence: BucketError { BucketError(.noBucket, "there is no bucket \(name)") }

@@ -95,9 +95,7 @@ package struct BucketObject: Sendable {
         }
         let content = try await LastChunk(whole: source, in: bucket.environment)
         do {
-            return try await BucketObject(name, in: guess).store(
-                headers, isUnread: true, if: condition
-            ) {
+            return try await BucketObject(name, in: guess).store(headers, if: condition) {
                 try await $0.write(content, as: .object)
             }
         } catch let error as BucketError where error.kind == .noBucket {
@@ -109,11 +107,11 @@ package struct BucketObject: Sendable {
     }
 
     private func store(
-        _ headers: [ObjectHeader], isUnread: Bool = false, if condition: ObjectCondition,
+        _ headers: [ObjectHeader], if condition: ObjectCondition,
         _ write: (inout ChunkWriter) async throws -> NameRecord
     ) async throws -> NameRecord {
         // 1. A condition that fails already spares the client the upload.
-        let seen = isUnread ? nil : try await confirmCondition(condition)
+        let seen = bucket.isGuess ? nil : try await confirmCondition(condition)
         var writer = ChunkWriter(bucket)
         do {
             // 2. The chunks go under new ids, to which nothing refers yet.
@@ -122,7 +120,7 @@ package struct BucketObject: Sendable {
             record.headers += headers
             // 3. The swap of the record is the commit point. It checks the condition again, because
             // another put may have come since step 1. The old chunks are then deleted.
-            let stored = try await install(record, over: seen, isUnread: isUnread, if: condition)
+            let stored = try await install(record, over: seen, if: condition)
             if stored.tag != record.tag { bucket.free(record.extents) }
             return stored
         } catch {
@@ -133,13 +131,10 @@ package struct BucketObject: Sendable {
     }
 
     /// Makes a new record the object's, and returns it, or the equal one that ``keepsExisting`` keeps.
-    func install(
-        _ record: NameRecord, over seen: NameRecord?, isUnread: Bool = false,
-        if condition: ObjectCondition
-    )
+    func install(_ record: NameRecord, over seen: NameRecord?, if condition: ObjectCondition)
         async throws -> NameRecord
     {
-        let stored = try await replace(seen, isUnread: isUnread, if: condition) {
+        let stored = try await replace(seen, if: condition) {
             keepsExisting ? $0 ?? record : record
         }
         guard let stored, stored.tag != record.tag else { return record }
@@ -218,12 +213,12 @@ package struct BucketObject: Sendable {
     /// `condition` and `make` are asked again about its present record.
     @discardableResult
     func replace(
-        _ seen: NameRecord?, isUnread: Bool = false, if condition: ObjectCondition,
+        _ seen: NameRecord?, if condition: ObjectCondition,
         by make: (NameRecord?) throws -> NameRecord?
     )
         async throws -> NameRecord?
     {
-        let (old, new) = try await bucket.records.update(key, seen: seen, isUnread: isUnread) {
+        let (old, new) = try await bucket.records.update(key, seen: seen) {
             try successor(of: $0, if: condition, by: make)
         }
         assert(new == nil || new?.name == name, "a request changes only its own name")

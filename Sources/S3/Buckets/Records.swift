@@ -51,17 +51,17 @@ struct Records {
     /// Replaces a record, last `seen` as given, by what `decide` makes of it, and returns both.
     ///
     /// What was read may still be undone. So even if `decide` throws, or changes nothing, all members
-    /// confirm the record before the client hears of it. With `isUnread`, `seen` is only assumed.
+    /// confirm the record before the client hears of it.
     @discardableResult
     func update(
-        _ key: NeedleKey, seen: NameRecord?, isUnread: Bool = false,
+        _ key: NeedleKey, seen: NameRecord?,
         _ decide: (NameRecord?) throws -> NameRecord?
     )
         async throws -> (old: NameRecord?, new: NameRecord?)
     {
         var retries = Retries(bucket.environment)
         var old = seen
-        var isUnread = isUnread
+        var isUnread = bucket.isGuess
         while true {
             let verdict = Result { try decide(old) }
             let new = if case .success(let new) = verdict { new } else { old }

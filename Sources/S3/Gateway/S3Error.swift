@@ -94,6 +94,7 @@ struct S3Error: Error, Equatable {
             case .invalidPart: .invalidPart
             case .smallPart: .entityTooSmall
             }
+        assert(error.isTemporary == (code == .serviceUnavailable), "clients retry what may succeed")
         self.init(
             code,
             error.description + (error.kind == .unknown ? "; it may have taken effect" : ""))

@@ -22,7 +22,7 @@ struct ObjectCalls {
         let conditions = Conditions(ofChange: call)
         let record =
             isCopy
-            ? try await copy()
+            ? try await copy(if: conditions)
             : try await object.put(
                 context.content(), headers: call.objectHeaders(),
                 isUnconditional: conditions.isEmpty, if: conditions.require)
@@ -39,7 +39,7 @@ struct ObjectCalls {
         return call[directive] == "REPLACE"
     }
 
-    private func copy() async throws -> NameRecord {
+    private func copy(if conditions: Conditions) async throws -> NameRecord {
         let metadata = try replaces("x-amz-metadata-directive") ? call.metadata() : nil
         let tags = try replaces("x-amz-tagging-directive") ? call.tags() : nil
         // The copy computes its own checksum, because that of a multipart source would not fit it.
@@ -52,7 +52,6 @@ struct ObjectCalls {
         let isOntoItself =
             try call.copySource().map { $0 == (object.bucket.name, object.name) } == true
         if isOntoItself { try context.identity.require(.write, object.bucket.name, object.name) }
-        let conditions = Conditions(ofChange: call)
         // A copy onto itself changes only the headers, unless a new checksum needs the bytes.
         if !isOntoItself || algorithm != nil, let source = try await context.copySource() {
             return try await object.put(
