@@ -123,6 +123,10 @@ package struct Extent: Sendable, Hashable, FieldCodable {
     }
 }
 
+extension [Extent] {
+    package var chunkCount: Int { reduce(0) { $0 + $1.keys.count } }
+}
+
 /// A header that is stored with an object, under its lowercase name.
 package struct ObjectHeader: Sendable, Equatable, FieldCodable {
     package let name: String

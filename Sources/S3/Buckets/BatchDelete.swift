@@ -24,7 +24,6 @@ package struct BatchDelete: Sendable {
         let removal: Removal
         let extents: [Extent]
 
-        var chunkCount: Int { extents.reduce(0) { $0 + $1.keys.count } }
     }
 
     /// The number of reads, single deletes or deletes of chunks that run at a time.
@@ -43,16 +42,24 @@ package struct BatchDelete: Sendable {
             (try? plans[index].get()).map { (index: index, plan: $0) }
         }
         var refused: [Int] = []
+        var interrupted: [Int] = []
         do {
             // After an outage has failed the reads, the request would only wait for it once more.
             if let failure = results.first(where: \.isTemporaryFailure) { try failure.get() }
             for ((index, _), outcome) in zip(planned, try await remove(planned.map(\.plan))) {
                 if outcome == .refused { refused.append(index) }
-                guard outcome == .unknown else { continue }
-                results[index] = .failure(BucketError(.unknown, "the delete was interrupted"))
+                if outcome == .unknown { interrupted.append(index) }
             }
         } catch {
             for (index, _) in planned { results[index] = .failure(error) }
+        }
+        let absent = await interrupted.mapConcurrently(window: Self.window) { index in
+            let item = try items[index].get()
+            return try await BucketObject(item.name, in: bucket).isConfirmedAbsent(
+                for: item.condition)
+        }
+        for (index, isAbsent) in zip(interrupted, absent) where (try? isAbsent.get()) != true {
+            results[index] = .failure(BucketError(.unknown, "the delete was interrupted"))
         }
         let repeated = await refused.mapConcurrently(window: Self.window) { index in
             let item = try items[index].get()
@@ -79,7 +86,7 @@ package struct BatchDelete: Sendable {
     private func remove(_ plans: [Plan]) async throws -> [Removal.Outcome] {
         guard !plans.isEmpty else { return [] }
         let undeleted = bucket.cache.undeleted
-        let total = plans.reduce(0) { $0 + $1.chunkCount }
+        let total = plans.reduce(0) { $0 + $1.extents.chunkCount }
         var uncertain = 0
         await undeleted.beginBatch(of: total, in: bucket)
         defer { undeleted.endBatch(of: total, uncertain: uncertain, in: bucket) }
@@ -87,7 +94,7 @@ package struct BatchDelete: Sendable {
         var unused: [Extent] = []
         for (plan, outcome) in zip(plans, outcomes) {
             if outcome == .acknowledged { unused += plan.extents }
-            if outcome == .unknown { uncertain += plan.chunkCount }
+            if outcome == .unknown { uncertain += plan.extents.chunkCount }
         }
         for lane in unused.batches(of: unused.count / Self.window + 1) { bucket.free(Array(lane)) }
         return outcomes

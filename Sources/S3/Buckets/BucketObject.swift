@@ -188,7 +188,23 @@ package struct BucketObject: Sendable {
 
     /// Deletes the object, if there is one.
     package func delete(if condition: ObjectCondition) async throws {
-        try await replace(bucket.records.read(key), with: nil, if: condition)
+        let seen = try await bucket.records.read(key)
+        do {
+            try await replace(seen, with: nil, if: condition)
+        } catch  where BucketError.mayHaveChangedName(error) {
+            guard (try? await isConfirmedAbsent(for: condition)) == true else { throw error }
+            // Another request may have removed the record, so only a sweep can judge its chunks.
+            bucket.cache.undeleted.add(seen?.extents.chunkCount ?? 0, in: bucket)
+        }
+    }
+
+    /// Returns whether a delete with an unknown outcome has succeeded all the same.
+    ///
+    /// It has if all members lack the name, and the condition also allows deleting nothing, because
+    /// both outcomes then have the same response. A second delete instead could remove a later put.
+    func isConfirmedAbsent(for condition: ObjectCondition) async throws -> Bool {
+        guard (try? condition(nil)) != nil else { return false }
+        return try await bucket.records.swap(key, from: nil, to: nil)
     }
 
     /// Returns the record if the condition holds, and otherwise throws before any data is stored.

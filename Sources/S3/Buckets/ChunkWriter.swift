@@ -298,7 +298,7 @@ extension BucketHandle {
         let kept = Set(kept.map(\.first))
         let unused = extents.filter { $0.size > 0 && !kept.contains($0.first) }
         let undeleted = mayNotExist ? nil : cache.undeleted
-        let total = unused.reduce(0) { $0 + $1.keys.count }
+        let total = unused.chunkCount
         undeleted?.begin(total, in: self)
         let hasBegun = cache.cleanUp(in: environment) {
             var unreachable = Set<VolumeID>()

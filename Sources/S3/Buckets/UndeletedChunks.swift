@@ -37,6 +37,11 @@ package final class UndeletedChunks: Sendable {
         }
     }
 
+    /// Counts chunks that stay because their delete had an unknown outcome.
+    func add(_ count: Int, in bucket: BucketHandle) {
+        update(Bucket(name: bucket.name, id: bucket.id)) { $0.failed += count }
+    }
+
     /// Has the bucket's record expect the chunks of a batch delete, if a crash would leave suspiciously many.
     ///
     /// ``store(_:_:isStopping:)`` withdraws that number once the gateway has nothing left to delete. A

@@ -144,6 +144,36 @@ private let large = (0..<400).map { UInt8(truncatingIfNeeded: $0 * 7) }
         }
     }
 
+    @Test(arguments: [false, true]) func anInterruptedDeleteSucceedsOnceItsNameIsAbsent(
+        isBatch: Bool
+    ) {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            let release = run.holdReplication()
+            let delete = try run.start {
+                try await isBatch ? $0.deleteAll([(name, nil)]) : $0.delete(name)
+            }
+            try run.perform(avoiding: 0) { try await $0.delete(name) }
+            release()
+            try run.expect(delete, toEndAs: nil)
+        }
+    }
+
+    @Test(arguments: [false, true]) func anInterruptedDeleteSparesALaterPut(isBatch: Bool) {
+        BucketScript.play { run in
+            try run.perform { try await $0.put(name) }
+            let release = run.holdReplication()
+            let delete = try run.start {
+                try await isBatch ? $0.deleteAll([(name, nil)]) : $0.delete(name)
+            }
+            try run.perform(avoiding: 0) { try await $0.put(name) }
+            release()
+            try run.expect(delete, toEndAs: .unknown)
+            let version = try run.world.finish { try await run.client().get(name) }
+            try run.world.expect(version == 2, "the later put")
+        }
+    }
+
     @Test func anInterruptedRemovalIsUnknown() {
         BucketScript.play(catching: [.unknownRemovalAsDeleted]) { run in
             try run.perform { try await $0.put(name) }
