@@ -49,12 +49,9 @@ package final class BucketHost: Sendable {
     package func perform(_ request: HostRequest, submit: @escaping Submit) async throws(BucketError)
         -> HostReply
     {
-        guard let volume = environment.volume(request.volume), volume.kind.bucket == request.bucket,
-            volume.kind.holdsNames == request.operation.isForNames
-        else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
         do {
-            if volume.kind.holdsNames {
-                try requireCurrent(volume)
+            let (volume, mustWait) = try admit(request)
+            if mustWait {
                 guard await replicas.leases.cover(volume) else { throw lackOfLease(volume) }
                 if !isKnownAsMarked(volume) { try await requireNames(for: request, in: volume) }
             }
@@ -62,6 +59,34 @@ package final class BucketHost: Sendable {
         } catch {
             throw BucketError(error)
         }
+    }
+
+    /// Serves the read of a record that is in memory; with `nil`, the request needs ``perform(_:submit:)``.
+    package func answerAtOnce(_ request: HostRequest) -> HostReply? {
+        guard case .read(let key) = request.operation,
+            let (volume, mustWait) = try? admit(request), !mustWait,
+            let record = try? cachedRecord(key, in: volume)
+        else { return nil }
+        return reply(with: record, to: request)
+    }
+
+    /// Returns the request's volume, and whether its lease or descriptor still has to be confirmed.
+    private func admit(_ request: HostRequest) throws -> (volume: Volume, mustWait: Bool) {
+        guard let volume = environment.volume(request.volume), volume.kind.bucket == request.bucket,
+            volume.kind.holdsNames == request.operation.isForNames
+        else { throw BucketError(.unavailable, "volume \(request.volume) is not open here") }
+        guard volume.kind.holdsNames else { return (volume, false) }
+        try requireCurrent(volume)
+        return (volume, !replicas.leases.isCovered(volume) || !isKnownAsMarked(volume))
+    }
+
+    private func reply(with record: NameRecord, to request: HostRequest) -> HostReply {
+        var reply = HostReply()
+        if request.anticipates, let content = cachedContent(of: record, in: request.bucket) {
+            reply.bytes = content
+        }
+        reply.records = [record]
+        return reply
     }
 
     private func perform(
@@ -76,10 +101,7 @@ package final class BucketHost: Sendable {
                 try await requireUndeleted(volume)
                 break
             }
-            if request.anticipates, let content = cachedContent(of: record, in: request.bucket) {
-                reply.bytes = content
-            }
-            reply.records = [record]
+            return self.reply(with: record, to: request)
         case .readOlder(let key, let seconds):
             // The age counts from the latest time at which the record can really have been stored.
             reply.records = try await environment.run(in: volume) { [now = trustedTime()] in
@@ -228,10 +250,12 @@ package final class BucketHost: Sendable {
         return true
     }
 
+    private func cachedRecord(_ key: NeedleKey, in volume: Volume) throws -> NameRecord? {
+        try volume.cachedFile(key, cookie: RecordKey.cookie).map { try NameRecord(decoding: $0) }
+    }
+
     private func record(_ key: NeedleKey, in volume: Volume) async throws -> NameRecord? {
-        if let bytes = volume.cachedFile(key, cookie: RecordKey.cookie) {
-            return try NameRecord(decoding: bytes)
-        }
+        if let record = try cachedRecord(key, in: volume) { return record }
         if volume.isKnownToLack(key) { return nil }
         return try await environment.run(in: volume) {
             try volume.record(key).map(NameRecord.init(stored:))

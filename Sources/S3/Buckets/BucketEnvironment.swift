@@ -12,6 +12,8 @@ package protocol BucketEnvironment: Sendable {
         _ request: HostRequest, to server: String, timeout: Duration, silenceTimeout: Duration?
     )
         async throws(BucketError) -> HostReply
+    /// Returns the reply to a read, if the server runs in this process and needs no wait for it.
+    func answerAtOnce(_ request: HostRequest, from server: String) -> HostReply?
     func sleep(_ duration: Duration) async throws(BucketError)
     /// Starts work for which the caller does not wait.
     func spawn(_ work: @escaping @Sendable @concurrent () async -> Void)

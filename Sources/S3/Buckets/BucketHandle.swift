@@ -106,6 +106,17 @@ package final class BucketHandle: Sendable {
         }
     }
 
+    /// Returns what ``call(_:data:anticipates:)`` would for a read, if its first server needs no wait.
+    func readAtOnce(_ key: NeedleKey, anticipates: Bool) -> HostReply? {
+        let now = environment.now
+        guard let place = cachedPlace(of: .names(name), now: now),
+            let server = cache.ordered(place.servers, now: now).first
+        else { return nil }
+        var request = HostRequest(.read(key), in: place.volume, of: name)
+        request.anticipates = anticipates
+        return environment.answerAtOnce(request, from: server)
+    }
+
     /// Sends a request to one server, which is given up early if it is silent and the volume `hasOthers`.
     func send(
         _ operation: HostRequest.Operation, in volume: VolumeID, to server: String,
@@ -150,14 +161,19 @@ package final class BucketHandle: Sendable {
             "the request has taken over \(limit.components.seconds) s: upload smaller parts")
     }
 
-    /// Returns the cached servers at once, and has them checked in the background when that is due.
     private func place(of subject: BucketCache.Subject) async throws(BucketError)
         -> BucketCache.Place
     {
+        if let place = cachedPlace(of: subject, now: environment.now) { return place }
+        return try await lookUp(subject, isPatient: true)
+    }
+
+    /// Returns the cached servers, and has them checked in the background when that is due.
+    private func cachedPlace(of subject: BucketCache.Subject, now: Duration) -> BucketCache.Place? {
         // Another request may have cached a later bucket of this name, which a tied one must not use.
-        guard let (place, isDue) = cache.place(of: subject, now: environment.now),
+        guard let (place, isDue) = cache.place(of: subject, now: now),
             subject != .names(name) || id == 0 || id == place.volume
-        else { return try await lookUp(subject, isPatient: true) }
+        else { return nil }
         if isDue { environment.spawn { _ = try? await self.lookUp(subject) } }
         return place
     }

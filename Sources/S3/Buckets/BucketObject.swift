@@ -1,5 +1,5 @@
 package import BucketMessages
-import Bytes
+package import Bytes
 import Model
 
 /// Throws unless a request may change the object that a name has, or its lack of one.
@@ -42,6 +42,19 @@ package struct BucketObject: Sendable {
         return record
     }
 
+    /// Returns the current version if that needs no wait, and with it the bytes of a small object.
+    ///
+    /// With `nil`, only ``get(pieceLimit:expectsContent:_:)`` can tell whether there is an object.
+    package func getAtOnce(expectsContent: Bool) -> (record: NameRecord, content: ByteBuffer?)? {
+        bucket.readAtOnce(key, anticipates: expectsContent).flatMap(version)
+    }
+
+    private func version(in reply: HostReply) -> (record: NameRecord, content: ByteBuffer?)? {
+        own(reply.records.first).map {
+            ($0, reply.bytes.readableBytes == $0.size ? reply.bytes : nil)
+        }
+    }
+
     /// Begins to read the range that `select` chooses of the current version.
     ///
     /// If the caller `expectsContent`, a small object may come together with its record.
@@ -54,9 +67,10 @@ package struct BucketObject: Sendable {
         // 1. The record fixes the version. A put that replaces it meanwhile deletes its chunks,
         // but the servers serve deleted chunks until a vacuum.
         let reply = try await bucket.call(.read(key), anticipates: expectsContent)
-        guard var record = own(reply.records.first) else { throw Self.absence }
-        if reply.bytes.readableBytes == record.size {
-            return ObjectReader(try select(record), of: record, in: bucket, content: reply.bytes)
+        guard let found = version(in: reply) else { throw Self.absence }
+        var record = found.record
+        if let content = found.content {
+            return ObjectReader(try select(record), of: record, in: bucket, content: content)
         }
         var attemptsLeft = Self.readAttempts
         while true {

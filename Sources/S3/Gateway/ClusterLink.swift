@@ -12,7 +12,8 @@ package import Sockets
 package final class ClusterLink: Sendable {
     /// The volume server in the same process, which is called without the network.
     package typealias Neighbor = (
-        url: String, perform: @Sendable (HostRequest, Loop) async throws(BucketError) -> HostReply
+        url: String, perform: @Sendable (HostRequest, Loop) async throws(BucketError) -> HostReply,
+        answerAtOnce: @Sendable (HostRequest) -> HostReply?
     )
 
     /// The link for tasks that run on one event loop.
@@ -44,6 +45,8 @@ package final class ClusterLink: Sendable {
     }
 
     package func on(_ loop: Loop) -> OnLoop { OnLoop(link: self, loop: loop) }
+
+    var hasNeighbor: Bool { neighbor != nil }
 
     package func close() { http.shutdown() }
 
@@ -163,6 +166,10 @@ extension ClusterLink.OnLoop: BucketEnvironment {
                 response.status < 500 ? .failed : .unknown,
                 "status \(response.status): \(reason)\(advice)")
         }
+    }
+
+    package func answerAtOnce(_ request: HostRequest, from server: String) -> HostReply? {
+        link.neighbor?.url == server ? link.neighbor?.answerAtOnce(request) : nil
     }
 
     package func sleep(_ duration: Duration) async throws(BucketError) {

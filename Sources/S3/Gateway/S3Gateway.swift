@@ -43,28 +43,33 @@ package final class S3Gateway: RequestHandler {
 
     /// Serves one request on its event loop; every outcome, also a refusal, is counted.
     package func handle(_ request: HTTPRequest, _ exchange: Exchange) {
+        let start = ContinuousClock.now
         // The stream takes a body that has come with the head, which is possible only during this call.
-        // `OnLoop` lets the task have it, because both run on the same thread.
-        let body = OnLoop(BodyStream(exchange, hasBody: request.hasBody), on: exchange.loop)
+        let stream = BodyStream(exchange, hasBody: request.hasBody)
+        let parsed = Result {
+            let call = try S3Call(
+                request, domains: options.domains, dropsLeadingSlashes: options.dropsLeadingSlashes)
+            return CallContext(call, stream, keyRing, cluster.on(exchange.loop), shared)
+        }
+        if case .success(let context) = parsed, let response = try? answerAtOnce(context) {
+            return finish(.getObject, with: response, to: exchange, context, since: start)
+        }
+        // `OnLoop` lets the task have these, because both run on the same thread.
+        let begun = OnLoop((stream, parsed), on: exchange.loop)
         exchange.loop.spawn { [self] in
-            let start = ContinuousClock.now
-            let stream = body.here
-            var context: CallContext?
+            let (stream, parsed) = begun.here
             var operation: Operation?
             let response: S3Response
             do {
-                let call = try S3Call(
-                    request, domains: options.domains,
-                    dropsLeadingSlashes: options.dropsLeadingSlashes)
-                let begun = CallContext(call, stream, keyRing, cluster.on(exchange.loop), shared)
-                context = begun
+                let context = try parsed.get()
                 if request.hasHeader("origin") || request.method == .options {
-                    begun.crossOrigin = try await CrossOrigin(begun, allowed: options.origins)
+                    context.crossOrigin = try await CrossOrigin(context, allowed: options.origins)
                 }
-                let chosen = try Operation(begun.call)
+                let chosen = try Operation(context.call)
                 operation = chosen
-                response = try await serve(chosen, begun)
+                response = try await serve(chosen, context)
             } catch {
+                let context = try? parsed.get()
                 // An unknown call is refused before its signature is read, but the logs name its sender.
                 if operation == nil { try? context?.authenticate() }
                 let refusal = S3Error(error)
@@ -74,19 +79,41 @@ package final class S3Gateway: RequestHandler {
                     await stream.discardRest(of: request, isUrgent: refusal.code == .slowDown)
                 }
             }
-            metrics.count(operation, status: response.status, since: start)
-            if let signer = context?.signer { exchange.noteUser(signer.name) }
-            // The access log shows the path, which does not name the object of these requests.
-            if let call = context?.call, let bucket = call.bucket,
-                call.isVirtualHost || operation == .postObject
-            {
-                exchange.noteObject(S3Call.loggedPath(bucket, call.name))
-            }
-            if context?.early?.finish(with: response) != true {
-                send(response, to: exchange, context)
-            }
+            finish(operation, with: response, to: exchange, try? parsed.get(), since: start)
             stream.release()
         }
+    }
+
+    /// Serves a signed get that needs no wait, which spares it the cost of a task.
+    ///
+    /// It changes nothing and refuses nothing: after `nil` or an error, the request goes the usual way.
+    private func answerAtOnce(_ context: CallContext) throws -> S3Response? {
+        let call = context.call
+        guard call.http.method == .get || call.http.method == .head, cluster.hasNeighbor,
+            !call.http.hasBody, !call.http.hasHeader("origin"), let bucket = call.bucket,
+            try Operation(call) == .getObject
+        else { return nil }
+        try context.authenticate()
+        guard context.signer != nil else { return nil }
+        try admit(.getObject, context)
+        let object = BucketObject(call.name, in: context.bucket(bucket))
+        return try ReadCall(context: context, object: object).getAtOnce()
+    }
+
+    /// Counts a request, tells the access log about it, and sends its response.
+    private func finish(
+        _ operation: Operation?, with response: S3Response, to exchange: Exchange,
+        _ context: CallContext?, since start: ContinuousClock.Instant
+    ) {
+        metrics.count(operation, status: response.status, since: start)
+        if let signer = context?.signer { exchange.noteUser(signer.name) }
+        // The access log shows the path, which does not name the object of these requests.
+        if let call = context?.call, let bucket = call.bucket,
+            call.isVirtualHost || operation == .postObject
+        {
+            exchange.noteObject(S3Call.loggedPath(bucket, call.name))
+        }
+        if context?.early?.finish(with: response) != true { send(response, to: exchange, context) }
     }
 
     private func send(_ response: S3Response, to exchange: Exchange, _ context: CallContext?) {
@@ -142,24 +169,30 @@ package final class S3Gateway: RequestHandler {
         }
         let call = context.call
         do {
-            try context.identity.authorize(operation, call)
-        } catch {
+            try admit(operation, context)
+        } catch let error as S3Error where error.code == .accessDenied {
             // Only a call that its key does not allow has to wait for a policy. Policies grant only
             // reading, so the one that counts is that of the bucket which a get or a copy reads.
             let isReading = request.method == .get || request.method == .head
             guard let read = isReading ? call.bucket : try call.copySource()?.bucket else {
                 throw error
             }
-            try context.identity.authorize(
-                operation, call, everyone: await context.settings(of: read).everyone)
+            try admit(operation, context, everyone: await context.settings(of: read).everyone)
         }
-        try Operation.checkFeatures(of: call)
         guard operation.takesACL, try ACLCalls.asksForPublic(call), let bucket = call.bucket else {
             return try await perform(operation, context)
         }
         let response = try await perform(operation, context)
         await ACLCalls(context: context, bucket: context.bucket(bucket)).noteRequestForPublic()
         return response
+    }
+
+    /// Throws unless the authenticated caller may make the call, and the gateway has its features.
+    private func admit(_ operation: Operation, _ context: CallContext, everyone: Identity = .nobody)
+        throws
+    {
+        try context.identity.authorize(operation, context.call, everyone: everyone)
+        try Operation.checkFeatures(of: context.call)
     }
 
     /// Passes an authorized call to its handler, which is created only when it is needed.

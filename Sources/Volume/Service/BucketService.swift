@@ -48,6 +48,9 @@ package final class BucketService: Sendable {
         }
     }
 
+    /// Serves a gateway in this process, if that needs no wait.
+    package func answerAtOnce(_ request: HostRequest) -> HostReply? { host.answerAtOnce(request) }
+
     /// Stops the indexing; blocks.
     func stop() {
         indexing.cancel()

@@ -53,7 +53,8 @@ enum ComposedServer {
                         volume.service.url,
                         { request, loop throws(BucketError) in
                             try await buckets.perform(request, on: loop)
-                        }
+                        },
+                        { buckets.answerAtOnce($0) }
                     ))
             }
         } catch {

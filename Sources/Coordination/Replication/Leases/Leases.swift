@@ -12,7 +12,7 @@ package struct Leases: Sendable {
     /// Returns whether a witness is certain to have every change that was acknowledged before this call.
     package func cover(_ volume: Volume) async -> Bool {
         guard let replica = host.replica(volume) else { return false }
-        if replica.lease.isFresh(at: environment.now) || !needsLease(replica) { return true }
+        if isCovered(replica) { return true }
         return await withCheckedContinuation { continuation in
             replica.lease.cover(environment) { completion in
                 let members = replica.state.withLock { $0.peers }
@@ -21,6 +21,15 @@ package struct Leases: Sendable {
                 continuation.resume(returning: $0)
             }
         }
+    }
+
+    /// Returns whether ``cover(_:)`` would succeed without asking another server.
+    package func isCovered(_ volume: Volume) -> Bool {
+        host.replica(volume).map(isCovered) ?? false
+    }
+
+    private func isCovered(_ replica: Replica) -> Bool {
+        replica.lease.isFresh(at: environment.now) || !needsLease(replica)
     }
 
     /// Returns whether the leader, asked after this call, has the replica as a member of a live volume.

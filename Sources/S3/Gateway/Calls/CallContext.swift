@@ -70,8 +70,9 @@ final class CallContext {
     var anonymous: Identity { keys.anonymous(at: now) }
     private var now: Int64 { Int64(cluster.wallClock / 1000) }
 
-    /// Verifies the signature in the request's head, if it has one.
+    /// Verifies the signature in the request's head, if it has one and that is not yet done.
     func authenticate() throws {
+        guard signer == nil else { return }
         let now = now
         signature = try Signature(call, keys, now: now)
         if let signature {
@@ -132,12 +133,10 @@ final class CallContext {
     )
         async
     {
-        // The header decides nothing, so its rules may be older, and their failure fails no request.
+        // The header decides nothing, so a failure to read the rules fails no request.
         let entry = try? await shared.settings.entry(
-            of: bucket, now: cluster.now, lifetime: .seconds(60))
-        guard let rule = entry?.lifetimes.first(where: { record.name.starts(with: $0.prefix) })
-        else { return }
-        response.headers.append(rule.header(since: record.modified))
+            of: bucket, now: cluster.now, lifetime: SettingsCache.announcedLifetime)
+        entry?.announceExpiry(of: record, to: &response)
     }
 
     /// Keeps the connection alive from now on, until the response's document is ready.

@@ -13,11 +13,32 @@ struct ReadCall {
 
     private var call: S3Call { context.call }
 
+    private var resize: Resize? { call.http.hasQuery ? Resize(call.query.items) : nil }
+
+    /// Returns the response of ``get()`` if it needs no wait, as for a small object in the page cache.
+    func getAtOnce() throws -> S3Response? {
+        guard resize == nil,
+            let settings = context.shared.settings.cachedEntry(
+                of: object.bucket.name, now: context.cluster.now,
+                lifetime: SettingsCache.announcedLifetime),
+            let (record, content) = object.getAtOnce(expectsContent: call.http.method == .get),
+            content != nil || call.http.method == .head
+        else { return nil }
+        var (response, range) = try head(of: record)
+        settings.announceExpiry(of: record, to: &response)
+        guard !range.isEmpty else { return response }
+        // The bytes go out with the head during this call, so they need no reservation.
+        guard let content,
+            let bytes = content.getSlice(
+                at: content.readerIndex + Int(range.lowerBound), length: range.count)
+        else { return nil }
+        response.body = .bytes(bytes)
+        return response
+    }
+
     /// Serves GetObject and HeadObject, with a thumbnail if the query has image parameters.
     func get() async throws -> S3Response {
-        guard call.http.hasQuery, var resize = Resize(call.query.items),
-            let images = context.shared.images
-        else { return try await getAsStored() }
+        guard var resize, let images = context.shared.images else { return try await getAsStored() }
         resize.mayEnlarge = context.signer != nil
         let record = try await object.head()
         let claimant = context.memory.claimant

@@ -9,16 +9,33 @@ final class SettingsCache: Sendable {
         var everyone = Identity.nobody
         var cors: CORSRules?
         var lifetimes: [LifecycleRules.Lifetime] = []
+
+        /// Adds the date at which a lifecycle rule removes the object, if one does.
+        func announceExpiry(of record: NameRecord, to response: inout S3Response) {
+            guard let rule = lifetimes.first(where: { record.name.starts(with: $0.prefix) })
+            else { return }
+            response.headers.append(rule.header(since: record.modified))
+        }
     }
 
     private struct State {
         var entries: [BucketName: (entry: Entry, readAt: Duration, isRenewing: Bool)] = [:]
         var reads = 0
         var changes = 0
+
+        /// Returns an entry that the caller need not renew.
+        func entry(of name: BucketName, now: Duration, lifetime: Duration) -> Entry? {
+            guard let known = entries[name], case let age = now - known.readAt,
+                (known.isRenewing ? age : age + age) < lifetime
+            else { return nil }
+            return known.entry
+        }
     }
 
     /// The time within which every gateway obeys a change; one request renews an entry after half of it.
     static let lifetime = Duration.seconds(1)
+    /// The header with an object's expiry decides nothing, so its rules may be older.
+    static let announcedLifetime = Duration.seconds(60)
     private static let entryLimit = 1024
     private static let readLimit = 1024
 
@@ -30,11 +47,7 @@ final class SettingsCache: Sendable {
     {
         let name = bucket.name
         let (known, changes) = try state.withLock { state -> (Entry?, Int) in
-            if let known = state.entries[name],
-                case let age = now - known.readAt, (known.isRenewing ? age : age + age) < lifetime
-            {
-                return (known.entry, 0)
-            }
+            if let known = state.entry(of: name, now: now, lifetime: lifetime) { return (known, 0) }
             guard state.reads < Self.readLimit else {
                 throw S3Error(.slowDown, "too many requests wait for the settings of buckets")
             }
@@ -59,6 +72,11 @@ final class SettingsCache: Sendable {
             if state.changes == changes { state.entries[name] = (entry, now, false) }
         }
         return entry
+    }
+
+    /// Returns what ``entry(of:now:lifetime:)`` would, if that needs no read.
+    func cachedEntry(of name: BucketName, now: Duration, lifetime: Duration) -> Entry? {
+        state.withLock { $0.entry(of: name, now: now, lifetime: lifetime) }
     }
 
     /// Makes this gateway obey its own change at once.

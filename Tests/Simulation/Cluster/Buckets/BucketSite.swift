@@ -44,8 +44,7 @@ final class BucketSite: @unchecked Sendable {
 
     // MARK: Servers
 
-    func perform(_ request: HostRequest, on server: Server) async throws(BucketError) -> HostReply {
-        guard server.isAlive else { throw BucketError(.unknown, "killed") }
+    private func host(on server: Server) -> BucketHost {
         let host =
             hosts[ObjectIdentifier(server)]
             ?? BucketHost(server.host, server) {
@@ -54,6 +53,19 @@ final class BucketSite: @unchecked Sendable {
                 timeline.spawn($0)
             }
         hosts[ObjectIdentifier(server)] = host
+        return host
+    }
+
+    /// Serves a read for a gateway in the server's own process.
+    func answerAtOnce(_ request: HostRequest, on server: Server) -> HostReply? {
+        guard server.isAlive else { return nil }
+        if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }
+        return host(on: server).answerAtOnce(world.site?.plant?.rewrite(request) ?? request)
+    }
+
+    func perform(_ request: HostRequest, on server: Server) async throws(BucketError) -> HostReply {
+        guard server.isAlive else { throw BucketError(.unknown, "killed") }
+        let host = host(on: server)
         let began = world.now
         let request = world.site?.plant?.rewrite(request) ?? request
         if let volume = server.volumes[request.volume] { losses.inspect(volume, on: server) }

@@ -191,6 +191,16 @@ struct GatewayClient: Sendable {
         }
     }
 
+    /// Reads a name as a gateway in the server's own process does first, and returns whether that has worked.
+    func getAtOnce(_ name: [UInt8], beside server: Server?) -> Bool {
+        request.neighbor = server
+        guard let found = BucketObject(name, in: bucket).getAtOnce(expectsContent: true) else {
+            return false
+        }
+        note(version(found.record.etag), of: name, since: world.now)
+        return true
+    }
+
     func list() async throws {
         let began = world.now
         var query = ListQuery()

@@ -41,6 +41,21 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         }
     }
 
+    @Test func aReplicaThatIsCutOffAnswersNoGetAtOnce() {
+        BucketScript.play(catching: [.noLease]) { run in
+            let answers = Box(0)
+            try run.deleteBesideReader {
+                run.separateFirst(from: [1, 2] + masters)
+            } reading: {
+                let server = run.world.machines[0].server
+                if $0.getAtOnce(name, beside: server) { answers.value += 1 }
+                // A read that can wait renews the lease, if anything does.
+                _ = try await $0.bucket.list(ListQuery())
+            }
+            try run.world.expect(answers.value > 0, "answers before the fault")
+        }
+    }
+
     @Test func aMemberWaitsOutTheLeaseThatItHasConfirmed() {
         BucketScript.play(catching: [.memberWithoutPromise]) { run in
             try run.deleteBesideReader { try run.excludeFirstUnheard() }
@@ -171,22 +186,27 @@ extension BucketScript {
         return reader
     }
 
-    /// Deletes an object after `fault`, while a gateway keeps listing the bucket at the first machine.
-    fileprivate func deleteBesideReader(_ fault: () throws -> Void) throws {
+    /// Deletes an object after `fault`, while a gateway keeps reading the bucket at the first machine.
+    fileprivate func deleteBesideReader(
+        _ fault: () throws -> Void,
+        reading read: @escaping BucketScript.Work = { try await $0.list() }
+    ) throws {
         try perform { try await $0.put(name) }
         let reader = try makeReader()
         world.network.separate([reader.node], from: [1, 2], until: .max)
-        listRepeatedly(at: reader, until: world.now + 15 * second)
+        repeatRead(read, at: reader, until: world.now + 15 * second)
         try world.run(for: 2 * second)
         try fault()
         try perform(avoiding: 0) { try await $0.delete(name) }
         try world.run(for: 5 * second)
     }
 
-    private func listRepeatedly(at reader: SimulatedGateway, until end: Ticks) {
+    private func repeatRead(
+        _ read: @escaping BucketScript.Work, at reader: SimulatedGateway, until end: Ticks
+    ) {
         guard world.now < end else { return }
-        _ = world.start { try await GatewayClient(reader, BucketRun.buckets[0]).list() }
-        world.timeline.after(100 * millisecond) { self.listRepeatedly(at: reader, until: end) }
+        _ = world.start { try await read(GatewayClient(reader, BucketRun.buckets[0])) }
+        world.timeline.after(100 * millisecond) { self.repeatRead(read, at: reader, until: end) }
     }
 
     fileprivate func separateFirst(from others: [Int]) {

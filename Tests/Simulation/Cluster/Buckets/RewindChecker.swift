@@ -159,6 +159,10 @@ private final class WatchedRewind: BucketEnvironment, @unchecked Sendable {
     func ask(_ question: LeaderRequest) async throws(BucketError) -> LeaderReply {
         try await request.ask(question)
     }
+    func answerAtOnce(_ call: HostRequest, from server: String) -> HostReply? {
+        request.answerAtOnce(call, from: server)
+    }
+
     func sleep(_ duration: Duration) async throws(BucketError) { try await request.sleep(duration) }
     func spawn(_ work: @escaping @Sendable () async -> Void) { request.spawn(work) }
     var now: Duration { request.now }

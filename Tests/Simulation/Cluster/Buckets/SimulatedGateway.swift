@@ -62,6 +62,8 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
     var losesWrite: ((NeedleKey) -> Ticks?)?
     /// A server that the request cannot reach.
     var avoided: String?
+    /// The server in whose process a script runs the request.
+    var neighbor: Server?
     var reachesData = true
     var planter: BucketPlanter?
 
@@ -118,6 +120,11 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
         return try await planter.send(request) { request throws(BucketError) in
             try await deliver(request, to: url, timeout: timeout)
         }
+    }
+
+    func answerAtOnce(_ request: HostRequest, from url: String) -> HostReply? {
+        guard let neighbor, neighbor === world.machine(at: url).server else { return nil }
+        return site.answerAtOnce(request, on: neighbor)
     }
 
     /// Stands in for the HTTP client's pings: returns the timeout for a silent server, or throws if that is known.
@@ -183,6 +190,12 @@ final class GatewayRequest: BucketEnvironment, @unchecked Sendable {
             received.anticipates = request.anticipates && !gateway.meetsOldServers
             if gateway.meetsOldServers, case .remove = received.operation {
                 throw BucketError(.failed, "the request comes from a later release")
+            }
+            // The first gateway's reads go the way of those in a server's own process.
+            if gateway.node == SimulatedGateway.nodes.first,
+                let reply = site.answerAtOnce(received, on: server)
+            {
+                return .success(reply.body(for: request))
             }
             let reply = try await site.perform(received, on: server)
             return .success(reply.body(for: request))
