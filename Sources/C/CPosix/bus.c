@@ -117,7 +117,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
     int saved = errno;
     // A second thread waits for the first one, which usually ends the process.
     while (atomic_flag_test_and_set(&is_taken)) poll(0, 0, 1);
-    // another reason, such as a signal that somebody sent, says nothing about a file
+    // another reason, such as a signal from another process, says nothing about a file
     int is_fault = info->si_code == BUS_ADRERR;
     uintptr_t address = (uintptr_t)info->si_addr;
     struct range range;
@@ -166,7 +166,7 @@ static int guard_result = -1;
 // The handler within another program, which decides about every SIGBUS that is not ours.
 static void on_embedded_bus_error(int number, siginfo_t *info, void *context) {
     recover(info, context);
-    // The kernel does not let a program ignore a fault, but only a signal that somebody sent.
+    // The kernel does not let a program ignore a fault, but only a signal from a process.
     if (embedder.sa_handler == SIG_IGN && info->si_code <= 0) return;
     int is_fatal = embedder.sa_handler == SIG_DFL || embedder.sa_handler == SIG_IGN;
     if (is_fatal || (embedder.sa_flags & SA_RESETHAND)) signal(number, SIG_DFL);

@@ -1,3 +1,4 @@
+import Model
 import Bytes
 import Platform
 
@@ -101,16 +102,7 @@ struct ExpiryTable: Equatable {
     private func place(of lifetime: Lifetime) -> (index: Int, exists: Bool) {
         let scale = Scale(lifetime)
         let second = lifetime.lastSecond
-        var low = 0
-        var high = buckets.count
-        while low < high {
-            let middle = (low + high) / 2
-            if (buckets[middle].scale, buckets[middle].last) < (scale, second) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
+        let low = buckets.partitionPoint { ($0.scale, $0.last) >= (scale, second) }
         return (
             low, low < buckets.count && buckets[low].scale == scale && buckets[low].first <= second
         )

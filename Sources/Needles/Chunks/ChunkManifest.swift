@@ -89,13 +89,7 @@ package struct ChunkManifest: Sendable, Equatable {
 
     /// Returns the index of the first chunk that ends after `offset`, or else `chunks.count`.
     package func index(endingAfter offset: UInt64) -> Int {
-        var low = 0
-        var high = chunks.count
-        while low < high {
-            let middle = low + (high - low) / 2
-            if chunks[middle].end > offset { high = middle } else { low = middle + 1 }
-        }
-        return low
+        chunks.partitionPoint { $0.end > offset }
     }
 }
 

@@ -74,12 +74,7 @@ extension [KeyedEntry] {
     /// Returns the position of a key among entries that are sorted by key.
     func place(of key: NeedleKey) -> Int? {
         guard !isEmpty, key >= self[0].key, key <= self[count - 1].key else { return nil }
-        var low = 0
-        var high = count - 1
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle].key < key { low = middle + 1 } else { high = middle }
-        }
+        let low = partitionPoint { $0.key >= key }
         return self[low].key == key ? low : nil
     }
 
@@ -99,19 +94,6 @@ extension [KeyedEntry] {
         merged += rest
         merged.removeLast(Swift.max(merged.count - limit, 0))
         return merged
-    }
-}
-
-extension RandomAccessCollection where Index == Int {
-    /// Returns the first index whose element is in the second part, by a binary search.
-    func partitionPoint(_ isInSecondPart: (Element) -> Bool) -> Int {
-        var low = startIndex
-        var high = endIndex
-        while low < high {
-            let middle = (low + high) / 2
-            if isInSecondPart(self[middle]) { high = middle } else { low = middle + 1 }
-        }
-        return low
     }
 }
 

@@ -253,12 +253,7 @@ package struct ReadOnlyVolume {
 extension [Range<UInt64>] {
     /// Whether one of these ascending, disjoint ranges contains an offset.
     func containsOffset(_ offset: UInt64) -> Bool {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle].upperBound <= offset { low = middle + 1 } else { high = middle }
-        }
+        let low = partitionPoint { $0.upperBound > offset }
         return low < count && self[low].contains(offset)
     }
 }

@@ -242,16 +242,7 @@ struct ScrubPass {
 extension [Range<UInt64>] {
     /// Returns whether any of these ascending, disjoint ranges overlaps `other`.
     fileprivate func overlaps(_ other: Range<UInt64>) -> Bool {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle].upperBound <= other.lowerBound {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
+        let low = partitionPoint { $0.upperBound > other.lowerBound }
         return low < count && self[low].overlaps(other)
     }
 }

@@ -1,3 +1,5 @@
+import Model
+
 /// An array that stays in ascending order, and may have equal elements.
 package struct SortedList<Element: Comparable & Sendable>: Sendable {
     package private(set) var elements: [Element] = []
@@ -16,12 +18,6 @@ package struct SortedList<Element: Comparable & Sendable>: Sendable {
 
     /// Returns the number of elements that are not greater than `bound`.
     package func count(through bound: Element) -> Int {
-        var low = 0
-        var high = elements.count
-        while low < high {
-            let middle = (low + high) / 2
-            if elements[middle] <= bound { low = middle + 1 } else { high = middle }
-        }
-        return low
+        elements.partitionPoint { $0 > bound }
     }
 }

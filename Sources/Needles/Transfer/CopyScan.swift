@@ -187,12 +187,7 @@ struct CopyScan {
             places.sort { $0.lowerBound < $1.lowerBound }
             window = wanted
         }
-        var low = 0
-        var high = places.count
-        while low < high {
-            let middle = (low + high) / 2
-            if places[middle].lowerBound <= offset { low = middle + 1 } else { high = middle }
-        }
+        let low = places.partitionPoint { $0.lowerBound > offset }
         let here = low > 0 && places[low - 1].lowerBound == offset ? places[low - 1] : nil
         let next = low < places.count ? min(places[low].lowerBound, indexed) : indexed
         return RecordCursor.Boundaries(recordEnd: here?.upperBound, next: next)

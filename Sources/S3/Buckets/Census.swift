@@ -16,12 +16,7 @@ struct Census {
         /// Marks a file as used, and returns `false` if it should be in the list, but is not.
         mutating func use(_ key: NeedleKey) -> Bool {
             guard range.contains(key) else { return true }
-            var low = 0
-            var high = keys.count
-            while low < high {
-                let middle = (low + high) / 2
-                if keys[middle] < key { low = middle + 1 } else { high = middle }
-            }
+            let low = keys.partitionPoint { $0 >= key }
             guard low < keys.count, keys[low] == key else { return false }
             isUsed[low] = true
             return true

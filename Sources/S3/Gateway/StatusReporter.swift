@@ -48,7 +48,7 @@ package final class StatusReporter: Sendable {
         do {
             reply = try await cluster.ask(request(isStopping: false))
         } catch {
-            // An election ends by itself, but a refusal lasts until somebody acts.
+            // An election ends by itself, but a refusal lasts until an operator acts.
             if error.kind != .unavailable {
                 logger.warning("the leader refuses this S3 gateway: \(error)")
             }

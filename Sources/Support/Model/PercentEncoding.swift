@@ -8,17 +8,16 @@ package enum PercentEncoding {
     package static func encode(
         _ bytes: some Sequence<UInt8>, uppercase: Bool = true, keeping isPlain: (UInt8) -> Bool
     ) -> String {
-        var text = ""
+        var text: [UInt8] = []
+        text.reserveCapacity(bytes.underestimatedCount)
         for byte in bytes {
             if byte < 0x80, isPlain(byte) {
-                text.unicodeScalars.append(Unicode.Scalar(byte))
+                text.append(byte)
             } else {
-                escape(byte, uppercase: uppercase) {
-                    text.unicodeScalars.append(Unicode.Scalar($0))
-                }
+                escape(byte, uppercase: uppercase) { text.append($0) }
             }
         }
-        return text
+        return String(decoding: text, as: UTF8.self)
     }
 
     /// Passes the three bytes of an escape to `write`, for callers that must not allocate.

@@ -22,3 +22,17 @@ extension Collection {
         return batches
     }
 }
+
+extension RandomAccessCollection where Index == Int {
+    /// Returns the first index whose element is in the second part, by a binary search.
+    @inlinable
+    package func partitionPoint(_ isInSecondPart: (Element) -> Bool) -> Int {
+        var low = startIndex
+        var high = endIndex
+        while low < high {
+            let middle = (low + high) / 2
+            if isInSecondPart(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+}

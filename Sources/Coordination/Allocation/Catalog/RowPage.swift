@@ -1,3 +1,5 @@
+import Model
+
 /// A page of encoded catalog rows, sorted by key (a volume id or directory id).
 ///
 /// Raft snapshots store these same bytes, so taking one needs no encoding or copying.
@@ -93,12 +95,6 @@ struct RowPage: Sendable, Hashable {
 extension [UInt64] {
     /// Returns the index of the first element that is at least `key`; the array must be sorted.
     func position(from key: UInt64) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle] < key { low = middle + 1 } else { high = middle }
-        }
-        return low
+        partitionPoint { $0 >= key }
     }
 }

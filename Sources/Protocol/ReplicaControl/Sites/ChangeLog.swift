@@ -58,16 +58,7 @@ package struct ChangeLog: Sendable {
     {
         var page = ChangePage<Entry>()
         page.cursor = cursor.log == id ? cursor : ChangeCursor(log: id)
-        var low = 0
-        var high = changes.count
-        while low < high {
-            let middle = (low + high) / 2
-            if changes[middle].sequence <= page.cursor.sequence {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
+        let low = changes.partitionPoint { $0.sequence > page.cursor.sequence }
         for (sequence, volume) in changes[low...] where latest[volume] == sequence {
             page.hasMore = page.entries.count + page.removed.count == ChangeLog.pageLimit
             if page.hasMore { break }
