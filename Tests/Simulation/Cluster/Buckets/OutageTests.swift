@@ -41,15 +41,15 @@ private let masters = Array(Network.firstMaster..<Network.nodes)
         }
     }
 
-    @Test func aReplicaThatIsCutOffAnswersNoGetAtOnce() {
-        BucketScript.play(catching: [.noLease]) { run in
+    @Test(arguments: [false, true]) func aGetAtOnceNeedsTheLeaseToo(isCutOff: Bool) {
+        BucketScript.play(catching: isCutOff ? [] : [.memberWithoutPromise]) { run in
             let answers = Box(0)
             try run.deleteBesideReader {
-                run.separateFirst(from: [1, 2] + masters)
+                try isCutOff ? run.separateFirst(from: [1, 2] + masters) : run.excludeFirstUnheard()
             } reading: {
                 let server = run.world.machines[0].server
                 if $0.getAtOnce(name, beside: server) { answers.value += 1 }
-                // A read that can wait renews the lease, if anything does.
+                // Only a request that can wait renews the lease.
                 _ = try await $0.bucket.list(ListQuery())
             }
             try run.world.expect(answers.value > 0, "answers before the fault")
