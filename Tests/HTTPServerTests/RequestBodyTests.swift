@@ -178,6 +178,17 @@ final class NotingSink: BodySink {
         }
     }
 
+    @Test func aLongChunkedBodyThatIsRefusedAnnouncesTheClose() async throws {
+        try await withServer { _, exchange in
+            exchange.discardBody(upTo: 1 << 30, for: .seconds(60))
+            exchange.respond(403, body: .empty)
+        } _: { server in
+            let client = try Client(port: server.port)
+            let refusal = try client.ask(post("Transfer-Encoding: chunked", "200000\r\nxx"))
+            #expect(refusal.status == 403 && refusal.headers["connection"] == "close")
+        }
+    }
+
     @Test func halfClosedClientsGetTheirAnswer() async throws {
         try await withServer { _, exchange in
             exchange.readBody(limit: 1 << 20) { result in

@@ -194,6 +194,10 @@ extension ConnectionHandler {
             keepAlive = false
         } else if case .length(let remaining) = framing, remaining > UInt64(max(0, budget)) {
             keepAlive = false
+        } else if case .chunked = framing, patience != nil {
+            // The handler expects a long rest. A client that is not told of the close would lose
+            // its next request.
+            keepAlive = false
         }
     }
 
