@@ -109,6 +109,13 @@ import Testing
         #expect(scope.touches(bucket) || !isCovered)
     }
 
+    @Test(arguments: ["*/uploads/*", "p*/uploads/*", "pics?a/uploads/*"], [false, true])
+    func aWildcardForTheBucketCoversNoPartOfAnObjectKey(pattern: String, isListing: Bool) throws {
+        let scope = try #require(Scope(Array(pattern.utf8)))
+        let bucket = try #require(BucketName("pics"))
+        #expect(!scope.covers(bucket, Array("a/uploads/b".utf8), isListing: isListing))
+    }
+
     @Test(arguments: [("pics/*.jpg", false), ("pics/?.jpg", false), ("*/a*", true)])
     func aListingNeedsAPatternThatCoversAllItsNames(pattern: String, isCovered: Bool) throws {
         let scope = try #require(Scope(Array(pattern.utf8)))

@@ -5,7 +5,10 @@ enum Scope: Sendable, CustomStringConvertible {
     /// All paths that begin with these bytes.
     case prefix([UInt8])
     case object([UInt8])
-    /// SeaweedFS's wildcards: `*` stands for any bytes, also slashes, and `?` for one byte.
+    /// SeaweedFS's wildcards: `*` stands for any bytes, and `?` for one byte.
+    ///
+    /// Before the pattern's first slash, they stay within the bucket's name. Otherwise `*/uploads/*`
+    /// would also cover `shop/private/uploads/a`.
     case pattern([UInt8])
 
     private static let slash = UInt8(ascii: "/")
@@ -73,6 +76,9 @@ enum Scope: Sendable, CustomStringConvertible {
         case .prefix(let start), .object(let start):
             return path.starts(with: start) || start.starts(with: path)
         case .pattern(let pattern):
+            if let slash = pattern.firstIndex(of: Self.slash) {
+                return Self.fits(path.dropLast(), pattern[..<slash])
+            }
             let fixed = pattern.prefix { $0 != Self.anyBytes }
             // Without a `*`, the pattern must be at least as long as the bucket's name.
             let canGoOn = fixed.count < pattern.count || fixed.count >= path.count - 1
@@ -80,9 +86,15 @@ enum Scope: Sendable, CustomStringConvertible {
         }
     }
 
-    /// Matches in at most quadratic time, because only the last `*` ever has to take more bytes.
     private static func matches(_ path: [UInt8], _ pattern: [UInt8]) -> Bool {
-        var rest = (path: path[...], pattern: pattern[...])
+        guard let cut = pattern.firstIndex(of: slash) else { return fits(path[...], pattern[...]) }
+        guard let end = path.firstIndex(of: slash) else { return false }
+        return fits(path[..<end], pattern[..<cut]) && fits(path[end...], pattern[cut...])
+    }
+
+    /// Matches in at most quadratic time, because only the last `*` ever has to take more bytes.
+    private static func fits(_ path: ArraySlice<UInt8>, _ pattern: ArraySlice<UInt8>) -> Bool {
+        var rest = (path: path, pattern: pattern)
         var afterStar: (path: ArraySlice<UInt8>, pattern: ArraySlice<UInt8>)?
         while let byte = rest.path.first {
             if rest.pattern.first == anyBytes {
