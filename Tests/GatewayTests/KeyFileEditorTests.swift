@@ -93,6 +93,30 @@ import Testing
         #expect(editor.keys.map(\.accessKey) == ["${ID}", "NEW", "NEWER"])
     }
 
+    @Test func aRotationCanGiveOnlyTheNewKeyALaterEnd() throws {
+        var editor = try editor()
+        let actions = try KeyActions(KeyActions.admin, on: [])
+        _ = try editor.create("a", key("OLD"), actions, expiresAt: Self.now + 10)
+        _ = try editor.rotate(
+            "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: Self.now + 99,
+            expiresAt: Self.now + 500)
+        #expect(editor.keys.map(\.expiresAt) == [Self.now + 10, Self.now + 500])
+    }
+
+    @Test func aRotationRefusesAnEndThatItsIdentityWouldCutShort() throws {
+        let text = #"""
+            {"identities": [{"name": "a", "expiration": "2090-01-01T00:00:00Z", "actions": ["Admin"],
+              "credentials": [{"accessKey": "OLD", "secretKey": "old-secret"}]}]}
+            """#
+        var editor = try KeyFileEditor(Array(text.utf8))
+        let message = refusal {
+            _ = try editor.rotate(
+                "a", accessKey: nil, to: key(), now: Self.now, keepingUntil: nil, expiresAt: 1 << 32
+            )
+        }
+        #expect(message.contains("earlier") && editor.bytes == Array(text.utf8))
+    }
+
     @Test func aRotationNeverProlongsAKey() throws {
         var editor = try editor()
         let actions = try KeyActions(KeyActions.admin, on: [])

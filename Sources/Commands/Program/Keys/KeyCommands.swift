@@ -51,6 +51,16 @@ enum KeyCommands {
         return flags.commandLineOnly { $0.optional(name, help) }
     }
 
+    /// Reads `-expires`, which limits the life of a new key.
+    static func lifetime(_ flags: FlagReader, _ help: String) -> PeriodWithUnit? {
+        for synonym in ["expiry", "expiresIn", "ttl"] { flags.accept(synonym, for: "expires") }
+        return period(flags, "expires", help)
+    }
+
+    static func check(lifetime: PeriodWithUnit?) throws {
+        guard lifetime?.seconds != 0 else { throw UsageError("-expires must be longer than 0") }
+    }
+
     /// Prints a new key, as lines for a shell or as JSON, and tells the operator what has changed.
     static func hand(
         _ secret: Credential, of key: ListedKey, in path: String, as format: OutputFormat,

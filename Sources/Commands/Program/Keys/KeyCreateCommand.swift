@@ -30,7 +30,6 @@ struct KeyCreateCommand: Previewable {
             ("buckets", "bucket"), ("action", "actions"), ("allow", "actions"),
             ("permissions", "actions"), ("read-only", "readOnly"), ("owner", "admin"),
             ("access-key", "accessKey"), ("secret-key", "secretKey"), ("secret", "secretKey"),
-            ("expiry", "expires"), ("expiresIn", "expires"), ("ttl", "expires"),
         ] { flags.accept(synonym, for: name) }
         flags.accept("read", for: "actions", value: KeyActions.readOnly.joined(separator: ","))
         flags.accept("write", for: "actions", value: "Write")
@@ -50,8 +49,7 @@ struct KeyCreateCommand: Previewable {
         named = flags.commandLineOnly {
             $0.values("actions", "The actions of the key file, with commas, such as Read,List.")
         }
-        lifetime = KeyCommands.period(
-            flags, "expires", "Refuse the key after this long, such as 90d.")
+        lifetime = KeyCommands.lifetime(flags, "Refuse the key after this long, such as 90d.")
         accessKey = flags.commandLineOnly {
             $0.optional("accessKey", "An access key that clients already have. Default: a new one.")
         }
@@ -76,7 +74,7 @@ struct KeyCreateCommand: Previewable {
         guard prefix?.contains(where: { $0 == "*" || $0 == "?" }) != true else {
             throw UsageError("-prefix takes no * or ?; for a pattern, write -bucket='photos/*.jpg'")
         }
-        guard lifetime?.seconds != 0 else { throw UsageError("-expires must be longer than 0") }
+        try KeyCommands.check(lifetime: lifetime)
         do {
             _ = try actions()
             _ = try Credential(accessKey: accessKey, secretKey: secretKey)

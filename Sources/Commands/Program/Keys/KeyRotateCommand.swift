@@ -12,12 +12,13 @@ struct KeyRotateCommand: Previewable {
               weed key rotate shop -grace=1d
 
             The access key and the secret both change, and the actions stay. Without -grace, the old \
-            key and its presigned URLs stop working within seconds.
+            key and its presigned URLs stop working within seconds. If the old key expires, so does \
+            the new one, at the same time, unless you give -expires.
             """, DryRun.option(KeyRotateCommand.init))
 
     private let file: KeyFileAccess
     private let format: OutputFormat
-    private let grace: PeriodWithUnit?
+    private let grace, lifetime: PeriodWithUnit?
     private let accessKey: String?
     private let name: String
 
@@ -25,10 +26,22 @@ struct KeyRotateCommand: Previewable {
         for synonym in ["keep", "keepOld", "overlap"] { flags.accept(synonym, for: "grace") }
         grace = KeyCommands.period(
             flags, "grace", "Accept the old key too for this long, such as 1d, while clients move.")
+        lifetime = KeyCommands.lifetime(flags, "Refuse the new key after this long, such as 90d.")
         accessKey = KeyCommands.choice(flags)
         file = KeyFileAccess(flags)
         format = OutputFormat(flags)
         name = flags.argument("name", "The key's name, or its access key.")
+    }
+
+    func check() throws { try KeyCommands.check(lifetime: lifetime) }
+
+    /// Says when the new key stops working, which a rotation is easily taken to postpone.
+    private func end(of new: ListedKey) -> String? {
+        new.expiration.map {
+            "the new key expires at \($0)"
+                + (lifetime == nil
+                    ? ", as the old one would have; rotate with -expires to change that" : "")
+        }
     }
 
     /// Returns the new key, and the keys of its name that work beside it.
@@ -39,7 +52,8 @@ struct KeyRotateCommand: Previewable {
             let now = KeyCommands.now
             let (old, new) = try editor.rotate(
                 name, accessKey: accessKey, to: secret, now: now,
-                keepingUntil: grace.flatMap { $0.seconds > 0 ? now + Int64($0.seconds) : nil })
+                keepingUntil: grace.flatMap { $0.seconds > 0 ? now + Int64($0.seconds) : nil },
+                expiresAt: lifetime.map { now + Int64($0.seconds) })
             let others = editor.keys.filter {
                 $0.name == new.name && $0 != new && $0.state(at: now) == .active
             }
@@ -50,10 +64,12 @@ struct KeyRotateCommand: Previewable {
     func preview(_ preview: Preview) throws {
         let path = try file.path()
         let secret = try Credential(accessKey: nil, secretKey: nil)
-        let (old, _, others) = try rotate(to: secret, in: path, isDryRun: true)
+        let (old, new, others) = try rotate(to: secret, in: path, isDryRun: true)
+        let ending = self.end(of: new).map { "; \($0)" } ?? ""
         let end = others.first { $0.accessKey == old.accessKey }?.expiration
         preview.add(old.title) {
             "would be replaced in \(path), and stop working \(end.map { "at \($0)" } ?? "at once")"
+                + ending
         }
     }
 
@@ -66,6 +82,6 @@ struct KeyRotateCommand: Previewable {
         }
         KeyCommands.hand(
             secret, of: new, in: path, as: format,
-            notes: ["replaced \(old.title) in \(path)"] + notes)
+            notes: ["replaced \(old.title) in \(path)"] + notes + [end(of: new)].compactMap(\.self))
     }
 }

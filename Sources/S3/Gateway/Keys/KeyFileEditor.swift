@@ -126,9 +126,12 @@ package struct KeyFileEditor {
 
     /// Replaces a key with one that has the same actions and further fields.
     ///
-    /// With `end`, the old key stays in the file, and works until that Unix second.
+    /// With `end`, the old key stays in the file, and works until that Unix second. The new key
+    /// expires when the old one would have, unless `expiresAt` gives another second.
     package mutating func rotate(
-        _ word: String, accessKey: String?, to key: Credential, now: Int64, keepingUntil end: Int64?
+        _ word: String, accessKey: String?, to key: Credential, now: Int64,
+        keepingUntil end: Int64?,
+        expiresAt: Int64? = nil
     ) throws(Invalid) -> (old: ListedKey, new: ListedKey) {
         let old = try rotated(among: rows(of: word, accessKey: accessKey), now: now)
         guard old.key.variables.isEmpty else {
@@ -149,6 +152,17 @@ package struct KeyFileEditor {
         }
         new.set("accessKey", to: key.accessKey, index, of: old.identity)
         new.set("secretKey", to: key.secretKey, index, of: old.identity)
+        if let expiresAt {
+            new.set("expiration", to: ListedKey.text(of: expiresAt), index, of: old.identity)
+            guard
+                try Self(new.bytes).keys.contains(where: {
+                    $0.accessKey == key.accessKey && $0.expiresAt == expiresAt
+                })
+            else {
+                throw Invalid(
+                    "another field ends \(old.key.name.shellWord) earlier: change that in the file")
+            }
+        }
         return (old.key, try adopt(new, adding: key, replacing: old.key.accessKey))
     }
 
