@@ -41,13 +41,29 @@ package struct BucketLife {
     /// Counts the objects and their bytes, by a listing of all.
     package func usage() async throws -> (objects: Int, bytes: UInt64) {
         var usage = (objects: 0, bytes: UInt64(0))
+        try await listAll(uploads: false) { names in
+            usage.objects += names.count
+            usage.bytes += names.reduce(0) { $0 + ($1.summary?.size ?? 0) }
+        }
+        return usage
+    }
+
+    /// Counts the incomplete multipart uploads.
+    package func uploadCount() async throws -> Int {
+        var count = 0
+        try await listAll(uploads: true) { count += $0.count }
+        return count
+    }
+
+    private func listAll(uploads: Bool, _ visit: ([ListedName]) -> Void) async throws {
         var query = ListQuery()
+        query.listsUploads = uploads
         while true {
             let page = try await bucket.list(query)
-            usage.objects += page.names.count
-            usage.bytes += page.names.reduce(0) { $0 + ($1.summary?.size ?? 0) }
-            guard page.isTruncated, let last = page.names.last else { return usage }
+            visit(page.names)
+            guard page.isTruncated, let last = page.names.last else { return }
             query.after = last.name
+            query.afterUpload = last.summary?.upload
         }
     }
 

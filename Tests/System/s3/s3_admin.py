@@ -111,6 +111,8 @@ def settings(lab, random):
     check(info["settings"]["quotaBytes"] == 10**6 and info["settings"]["encodeAfterSeconds"] == 30 * 86400, f"the pattern's setting is lost: {info}")
     follow(lab, lab.remedy("1 bucket has reached the quota"), {"<size>": "1GB"})
     lab.wait("the higher quota", lambda: s3.put("shop/more", b"x"))
+    s3.upload("shop/abandoned", b"a"), s3.upload("shop/abandoned", b"b")
+    lab.run("bucket info shop", says="2 multipart uploads")
     lab.run("bucket set shop -public=false")
     lab.wait("the end of public reading", lambda: everyone.expect("AccessDenied", "GET", "shop/large"))
 

@@ -175,7 +175,9 @@ struct RuleSurvey {
                     .note,
                     "\(Advice.count(buckets.count, "bucket", "has", "have")) reached the quota",
                     reasons: buckets.map { "\($0): \(use($1.state, $1.quota))" }.limited,
-                    remedy: "Puts are refused there. Delete objects, or raise the quota: "
+                    remedy:
+                        "Puts are refused there. Delete objects or incomplete multipart uploads, "
+                        + "or raise the quota: "
                         + advice.command("bucket set -quota=<size> \(first)")))
         }
         if let first = full.first?.state.rule?.name.text {

@@ -50,19 +50,21 @@ struct BucketInfoCommand: Runnable {
             try session.run(in: name) {
                 let usage = try await BucketLife($0).usage()
                 let documents = try await BucketDocuments(of: $0)
-                return (usage, documents)
+                let uploads = try await BucketLife($0).uploadCount()
+                return (usage: usage, documents: documents, uploads: uploads)
             }
         }
         if storage.isReadable { _ = try contents.get() }
         let found = try? contents.get()
         var facts = [Fact("Bucket", name) { [name] in $0.field("bucket", name) }]
-        if let usage = found?.0 {
+        if let usage = found?.usage {
             facts.append(Fact("Objects", "\(usage.objects)") { $0.field("objects", usage.objects) })
             facts.append(
                 Fact("Size", Quantity.size(usage.bytes)) { $0.field("bytes", usage.bytes) })
         }
+        if let uploads = found?.uploads { facts.append(Self.fact(ofUploads: uploads)) }
         facts += Self.facts(of: storage) + Self.settings(storage.report)
-        if let documents = found?.1 { facts += Self.facts(of: documents) }
+        if let documents = found?.documents { facts += Self.facts(of: documents) }
         if found != nil {
             let reach = Result { try session.run(in: name) { try await RewindReach(of: $0) } }
             facts.append(Self.fact(of: reach))
@@ -113,6 +115,13 @@ struct BucketInfoCommand: Runnable {
                 if let protection { $0.field("survives", document: protection) }
             },
         ]
+    }
+
+    private static func fact(ofUploads count: Int) -> Fact {
+        let text =
+            "\(Quantity.count(count, "multipart upload")), whose parts take space and quota; "
+            + "a lifecycle rule can abort old ones"
+        return Fact("Incomplete", count > 0 ? text : nil) { $0.field("incompleteUploads", count) }
     }
 
     private static func fact(of reach: Result<RewindReach, any Error>) -> Fact {
