@@ -2,7 +2,10 @@ import Allocation
 import Cluster
 import Model
 
-/// Decides whether new files and buckets go on with one replica fewer, because a server is away.
+/// Decides whether new files and buckets go on with one replica fewer, because a server is out.
+///
+/// A server is out if it is away, or takes no replicas, as when its disk is full or read-only. A lack
+/// of slots does not count, since that is the operator's own limit.
 ///
 /// The volumes keep their setting, so they get that replica when the server returns. The last of
 /// a machine's ``DiskServers`` goes on alone, but only after an operator's command.
@@ -10,7 +13,7 @@ struct ReducedPlacement {
     let topology: Topology
     let layout: LayoutKey
 
-    /// The setting by which new volumes are placed, or `nil` unless an absent server rules out the full one.
+    /// The setting by which new volumes are placed, or `nil` unless such a server rules out the full one.
     var placement: ReplicaPlacement? {
         let full = layout.replication
         if full.copies > 1, isDegraded, topology.whyImpossible(full) == nil { return .single }
@@ -23,9 +26,20 @@ struct ReducedPlacement {
             $0.hasSlotSoon(layout.diskType) && unlinked[$0.key] == nil
         }
         guard full.fit(open.compactMap(\.facts?.location)) < full.copies,
-            !unlinked.isEmpty || shortage.serverCause != nil, topology.whyImpossible(full) == nil
+            !unlinked.isEmpty || shortage.serverCause != nil || hasClosedServer(beside: reduced),
+            topology.whyImpossible(full) == nil
         else { return nil }
         return reduced
+    }
+
+    /// Returns whether a server takes no replicas while the others have plenty of room.
+    ///
+    /// A cluster that fills up evenly thus keeps all its replicas to the end.
+    private func hasClosedServer(beside reduced: ReplicaPlacement) -> Bool {
+        let servers = topology.servers.values.filter { $0.maxVolumes[layout.diskType] != nil }
+        guard servers.contains(where: { $0.isClosed(layout.diskType) }) else { return false }
+        let roomy = servers.filter { !$0.roomyDisks(layout.diskType).isEmpty }
+        return reduced.fit(roomy.compactMap(\.facts?.location)) == reduced.copies
     }
 
     private var isDegraded: Bool {

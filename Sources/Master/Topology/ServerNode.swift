@@ -340,6 +340,13 @@ package struct ServerNode: ProtocolPeer {
         return !roomy.isEmpty && roomy.allSatisfy { $0.freeSlots <= 0 }
     }
 
+    /// Returns whether the server takes no new volume on a disk type, however many slots it has.
+    func isClosed(_ diskType: String) -> Bool {
+        let disks = diskRooms(diskType)
+        return condition.isInMaintenance || isDrained
+            || (!disks.isEmpty && !disks.contains(where: \.space.isOpen))
+    }
+
     /// Returns the disks that have the space for a new volume, and may get one.
     func roomyDisks(_ diskType: String) -> [DiskRoom] {
         guard !condition.isInMaintenance, !isDrained else { return [] }

@@ -6,6 +6,7 @@
     lost_masters   the state of all masters is lost
     full           a cluster without a free byte is emptied through S3, and takes puts again
     frozen         one of three servers freezes, and uploads go on with two of three copies
+    one_closed     one of three servers is drained, and later full, and uploads go on with two of three copies
     all_replicas   -requireAllReplicas refuses those uploads
     readiness      /readyz passes without the masters, and fails beside a replica that nobody confirms
     first_puts     many new buckets get their first volumes at once
@@ -306,6 +307,28 @@ def frozen(lab, random):
     check(lab.ask("/cluster/report")["bucketsWithoutSpare"] == 0, "status says that writes can stop")
 
 
+def one_closed(lab, random):
+    lab.start(2, flags=["-defaultReplication=002"])
+    disk = lab.base / "disk"
+    disk.mkdir()
+    run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(disk)])
+    lab.cleanups.callback(run, ["umount", "--lazy", str(disk)])
+    lab.join(third := lab.new_server(f"-dir={disk}/weed"))
+    objects = Objects(lab, s3 := S3(lab.gateway().port), random)
+    objects.fill("a/", 10), lab.healthy()
+
+    lab.run("drain -patience=1", third.address, code=1)
+    s3.put("drained"), s3.put("drained/a", b"a")
+    lab.run("drain -stop", third.address), lab.healthy()
+
+    take_all_space(disk)
+    lab.wait("a put beside the full disk", lambda: s3.put("drained/b", random.randbytes(MIB)))
+    objects.fill("b/", 10), s3.put("more"), s3.put("more/a", b"a")
+    lab.wait("the warning", lambda: lab.run("status", code=1, says="files with only two copies"))
+    run(["mount", "-o", "remount,size=1g", str(disk)])
+    lab.healthy(), objects.verify()
+
+
 def all_replicas(lab, _):
     lab.start(3, flags=["-defaultReplication=002", "-requireAllReplicas"])
     lab.ask("/dir/assign"), lab.stop(lab.servers[0])
@@ -423,4 +446,4 @@ def migrated(lab, random):
 
 if __name__ == "__main__":
     CAN_MOUNT = enter_private_mounts()
-    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, frozen, all_replicas, readiness, first_puts, undone, migrated], Site)
+    run_scenarios("s3-drills", __doc__, [dead_disk, replaced_disk, lost_masters, full, frozen, one_closed, all_replicas, readiness, first_puts, undone, migrated], Site)
