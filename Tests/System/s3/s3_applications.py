@@ -393,11 +393,11 @@ def website(lab, _):
     s3 = lab.begin()
     lab.run(re.search(r"weed (bucket create site.*)", MANUAL)[1])
     lab.run("bucket set pics -public")
-    for name in "site/index.html", "site/blog/index.html", "site/a b?.css", "site/404.html", "pics/other":
+    for name in "site/index.html", "site/blog/index.html", "site/a b?.css", "site/404.html", "pics/other", "pics/a\nb":
         s3.put(name, name.encode())
     site = start_proxy(lab, "nginx", s3, "Host a website", "index.html")
     for path, status, name in [("/", 200, "index.html"), ("/blog/", 200, "blog/index.html"), ("/?acl", 200, "index.html"), ("/a%20b%3F.css?v=1", 200, "a b?.css"),
-                               ("/absent", 404, "404.html"), ("/pics/other", 404, "404.html")]:
+                               ("/absent", 404, "404.html"), ("/pics/other", 404, "404.html"), ("/pics/a%0Ab", 404, "404.html")]:
         reply = site.fetch("GET", path, b"", {"Authorization": "Basic YTpi"})
         check((reply.status, reply.body) == (status, f"site/{name}".encode()), f"{path} gives {reply.status} {reply.body[:200]}")
     check([site.fetch(*request).status for request in [("GET", "/%2e%2e/pics/other"), ("DELETE", "/index.html")]] == [400, 403], "the proxy passes on too much")

@@ -181,6 +181,14 @@ def s3_port_alone(lab):
     assert len(addresses) == 5 and [one for one in addresses if not one.startswith(f"{LOCAL}:")] == ["0.0.0.0:8333"], addresses
 
 
+def behind_proxy(lab):
+    """A gateway that listens only for a local proxy is known by its machine's address."""
+    lab.tool("scaffold", "-config=s3", "-output=.")
+    lab.launch("server", "server", "-dir=.", "-s3", f"-s3.config={lab.base}/s3.json", f"-s3.ip.bind={LOCAL}")
+    gateways = lab.wait("the gateway", lambda: lab.http("GET", f"http://{NEAR}:9333/cluster/report").json().get("gatewayServers"))
+    assert [gateway["address"] for gateway in gateways] == [f"{NEAR}:8333"], gateways
+
+
 def strangers(lab):
     """A cluster with S3 keeps the servers that it knows, names those that are not admitted, and takes no other."""
     def troubles():
@@ -423,4 +431,4 @@ def main(*functions, needs_seaweedfs=False):
 
 
 if __name__ == "__main__":
-    main(joining, s3_port_alone, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways, needs_seaweedfs=True)
+    main(joining, s3_port_alone, behind_proxy, strangers, warning_period, lost_master, token_holder, rotation, commands, gateways, needs_seaweedfs=True)

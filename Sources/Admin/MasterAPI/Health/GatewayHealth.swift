@@ -117,8 +117,9 @@ struct GatewayHealth {
             reasons: silent.map {
                 "\($0.address) \($0.state == .up ? "runs release 0.6" : "has not reported to this leader yet")"
             }.limited,
-            remedy:
-                "A gateway of release 0.6 also accepts some keys that later ones refuse, so upgrade it soon."
+            remedy: silent.contains { $0.state == .up }
+                ? "A gateway of release 0.6 also accepts some keys that later ones refuse, so upgrade it soon."
+                : "A running gateway reports within seconds."
         )
     }
 

@@ -62,13 +62,16 @@ struct GatewayPart: Sendable {
             console = nil
         }
 
-        // Status names the gateway by the address at which its clients reach it, if that is known.
         let host =
             flags.bind.flatMap { HostPort.isUnspecified($0) ? nil : $0 } ?? process.address.host
-        let address = PeerAddress(host: host, port: server.port).http
+        // Status names the gateway by the address at which its clients reach it. Behind a local proxy,
+        // that would be the same on all machines.
+        let isLocal = ["127.0.0.1", "::1", "localhost"].contains(host)
+        let address = PeerAddress(host: isLocal ? process.address.host : host, port: server.port)
+            .http
         let isOpened = flags.bind.map(HostPort.isUnspecified) ?? false
         let consoleAddress = console.map { PeerAddress(host: host, port: $0.port).http }
-        let endpoint = "\(tls.scheme)://\(address)"
+        let endpoint = "\(tls.scheme)://\(PeerAddress(host: host, port: server.port).http)"
         report =
             [
                 "weed: S3 is served at \(endpoint)"
