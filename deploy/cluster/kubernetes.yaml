@@ -137,7 +137,7 @@ spec:
             matchLabels: {app: weed-master}
       containers:
         - name: master
-          image: "weed:0.6.0"
+          image: "weed:0.7.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -240,7 +240,7 @@ spec:
             matchLabels: {app: weed-volume}
       containers:
         - name: volume
-          image: "weed:0.6.0"
+          image: "weed:0.7.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

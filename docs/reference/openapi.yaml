@@ -2,7 +2,7 @@ openapi: "3.0.3"
 
 info:
   title: weed
-  version: "0.6.0"
+  version: "0.7.0"
   license: {name: Apache-2.0}
   description: |-
     The HTTP APIs of weed's masters (port 9333) and volume servers (port 8080). To store a file, call `assign` on any master, and
@@ -2381,7 +2381,7 @@ components:
           type: string
           enum: [up, unresponsive, stalled, lostEntries, noLeader]
           description: A `stalled` master stores no log entries. `noLeader` means that the reporting master knows no leader.
-        version: {type: string, description: Such as `0.6.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
+        version: {type: string, description: Such as `0.7.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     ReportedServer:
       type: object
@@ -2405,7 +2405,7 @@ components:
           type: string
           enum: [up, unresponsive, stopping, maintenance, draining, attention, noSlots]
           description: "`attention` means that a directory has a problem."
-        version: {type: string, description: Such as `0.6.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
+        version: {type: string, description: Such as `0.7.0` or `SeaweedFS 4.48`. It is omitted if the server did not answer.}
 
     BucketGroup:
       type: object

@@ -2,7 +2,7 @@ import Log
 
 /// The version and platform of this build.
 package enum Version {
-    package static let text = "0.6.0"
+    package static let text = "0.7.0"
 
     /// The warning that a debug build prints, so that nobody measures or deploys it; `nil` in a
     /// release build.

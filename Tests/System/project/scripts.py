@@ -19,7 +19,7 @@ from search_path import ROOT
 import skips
 import toolchain
 
-RELEASE = "version 0.6.0 linux amd64"
+RELEASE = "version 0.7.0 linux amd64"
 DEBUG = f"{RELEASE}\nthis build is unoptimized; tools/build makes the fast one"
 SEAWEEDFS = ["version 30GB 4.18 1a2b3c4 linux amd64", "version 8000GB 4.48 pypi linux amd64", "version 0.76 linux amd64"]
 
